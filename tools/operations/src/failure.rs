@@ -170,10 +170,9 @@ fn refusal(operation: &str, message: &str, code: ErrorCode) -> Failure {
 
 /// Describes why a record was not delivered.
 pub fn undelivered(error: &SendError) -> String {
-    if let SendError::RecordTooLarge { bytes, bytes_max, .. } = error {
+    if let SendError::RecordTooLarge { topic, bytes, .. } = error {
         return format!(
-            "a record of {bytes} bytes does not fit in a batch of {bytes_max}; `--batch-bytes` raises that, up to \
-             max.message.bytes of the topic"
+            "a record of {bytes} bytes is too large for topic {topic}; its max.message.bytes raises the limit, up to 64 MiB"
         );
     }
     // The broker names the right on the cluster that Kafka has for this, but the usual one is that on a topic.

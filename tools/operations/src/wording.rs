@@ -1,7 +1,8 @@
 //! The parts of messages that name options of the command line, and their forms for the HTTP API and the console.
 //!
 //! Parsers and operations return plain text, so a phrase is replaced in the finished message. Only whole phrases are replaced,
-//! because a name in a message may look like an option. Hints that name a whole command stay: they can be run as they are.
+//! because a name in a message may look like an option. Hints that name a whole command stay on the console's pages, and become
+//! requests in the errors of the API.
 
 pub(crate) const UNREACHABLE: &str =
     "is a broker running there? `thalweg serve` starts one; --broker HOST:PORT names another";
@@ -26,7 +27,67 @@ const HTTP_FORMS: [(&str, &str); 7] = [
     ),
 ];
 
+/// The options that describe the input of `produce`.
+const INPUT_FORMS: [(&str, &str); 7] = [
+    ("`--format csv`", "`format=csv`"),
+    ("`--format bytes`", "`format=bytes`"),
+    ("`--format json`", "`format=json`"),
+    ("`--key-field`", "`key_field`"),
+    ("`--csv-separator`", "`csv_separator`"),
+    ("`--csv-columns`", "`csv_columns`"),
+    ("`--csv-skip-lines`", "`csv_skip_lines`"),
+];
+
 /// The message with the parameters of a query instead of options.
 pub fn for_http(message: String) -> String {
-    HTTP_FORMS.iter().fold(message, |message, (phrase, form)| message.replace(phrase, form))
+    HTTP_FORMS
+        .iter()
+        .chain(&INPUT_FORMS)
+        .fold(message, |message, (phrase, form)| message.replace(phrase, form))
+}
+
+/// The message with requests of the API instead of commands. A command stays if the API cannot do the same.
+pub fn with_requests(message: &str) -> String {
+    let parts = message.split('`').map(|part| request(part).unwrap_or_else(|| part.to_owned()));
+    parts.collect::<Vec<_>>().join("`")
+}
+
+fn request(command: &str) -> Option<String> {
+    let words: Vec<&str> = command.strip_prefix("thalweg ")?.split(' ').collect();
+    Some(match words.as_slice() {
+        [noun @ ("topic" | "group" | "user" | "transaction"), "list"] => format!("GET /v1/{noun}s"),
+        ["transaction", "list", "--all"] => "GET /v1/transactions?all=true".to_owned(),
+        [noun @ ("topic" | "group"), "describe", name] => format!("GET /v1/{noun}s/{name}"),
+        ["topic", "create", _] => "POST /v1/topics".to_owned(),
+        ["topic", "alter", name, "--replication-factor", factor] => {
+            format!("PATCH /v1/topics/{name} {{\"replication_factor\":{factor}}}")
+        }
+        ["topic", "alter", name, "--config", setting] => {
+            let (key, value) = setting.split_once('=')?;
+            format!("PATCH /v1/topics/{name} {{\"configs\":{{{key:?}:{value:?}}}}}")
+        }
+        ["cluster", "status"] => "GET /v1/cluster".to_owned(),
+        ["cluster", "moves"] => "GET /v1/cluster/moves".to_owned(),
+        ["consume", "--encoding", "base64"] => {
+            "GET /v1/topics/TOPIC/records?encoding=base64".to_owned()
+        }
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn commands_become_requests_where_the_api_has_them() {
+        for (command, expected) in [
+            ("thalweg group list", "GET /v1/groups"),
+            ("thalweg topic describe __consumer_offsets", "GET /v1/topics/__consumer_offsets"),
+            ("thalweg topic alter a --config b=c", r#"PATCH /v1/topics/a {"configs":{"b":"c"}}"#),
+            ("thalweg log verify PATH", "thalweg log verify PATH"),
+        ] {
+            assert_eq!(with_requests(&format!("see `{command}`.")), format!("see `{expected}`."));
+        }
+    }
 }

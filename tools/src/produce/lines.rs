@@ -11,16 +11,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use thalweg_operations::failure::Failure;
-use thalweg_operations::text::{STANDARD_INPUT, cleaned, decoded, is_odd, lines, name};
+use thalweg_operations::publish::{Format, SAMPLE_LINES, Shape, doubt_about_lines};
+use thalweg_operations::text::{STANDARD_INPUT, decoded, name};
 use tokio::sync::mpsc;
 
+use super::piece::{LinePosition, Piece, READ_BYTES};
+use super::rows;
 use super::source::{Source, Stopped};
-
-/// Maximum number of bytes of one read.
-const READ_BYTES: usize = 128 * 1024;
 
 /// A longer line is certainly a mistake, and would not fit in a batch.
 const LINE_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The factor by which a record can grow as JSON: an escape for each byte, and the bytes in Base64.
+const JSON_FACTOR: usize = 8;
 
 /// Maximum number of chunks that wait for the producer.
 const PIECES_MAX: usize = 8;
@@ -28,44 +31,6 @@ const PIECES_MAX: usize = 8;
 /// The hint for files that are not text.
 pub(super) const EXACT_HINT: &str =
     "\n  hint: `--format bytes` publishes the bytes between line ends as they are";
-
-/// The position of a line in the input.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct LinePosition {
-    /// The index of the file on the command line.
-    file: usize,
-    /// The line number, from 1.
-    line: u64,
-}
-
-/// A chunk of complete lines.
-#[derive(Debug)]
-pub(super) struct Piece {
-    bytes: Vec<u8>,
-    first: LinePosition,
-    /// The number of input bytes that the chunk was read from.
-    pub(super) read_bytes: u64,
-    /// Whether lines are only split, not cleaned.
-    is_exact: bool,
-}
-
-impl Piece {
-    /// The lines without their line ends, each with its position.
-    pub(super) fn lines(&self) -> impl Iterator<Item = (LinePosition, &[u8])> {
-        let is_exact = self.is_exact;
-        let lines = lines(&self.bytes).map(move |line| if is_exact { line } else { cleaned(line) });
-        let LinePosition { file, line } = self.first;
-        (line..).map(move |line| LinePosition { file, line }).zip(lines)
-    }
-
-    /// The lines that are not valid UTF-8 text.
-    pub(super) fn odd_lines(&self) -> impl Iterator<Item = (LinePosition, &[u8])> {
-        // Nearly always there are none.
-        let has_any = !self.is_exact && is_odd(&self.bytes);
-        let lines = has_any.then(|| self.lines()).into_iter().flatten();
-        lines.filter(|(_, line)| is_odd(line))
-    }
-}
 
 /// State shared by the reading thread and its user.
 #[derive(Debug, Default)]
@@ -103,27 +68,24 @@ impl StopReading {
 impl Input {
     /// Reads these files one after the other; `-`, or an empty list, means standard input.
     ///
-    /// Opens all files first, so that a misspelt name is reported before anything is sent. With `is_exact`, any bytes pass
-    /// through unchanged between the line ends.
-    pub(super) fn read(files: &[PathBuf], is_exact: bool) -> Result<Self, Failure> {
+    /// Opens all files first, so that a misspelt name is reported before anything is sent. With `Format::Bytes`, any bytes
+    /// pass through unchanged between the line ends.
+    pub(super) fn read(files: &[PathBuf], shape: &Shape) -> Result<Self, Failure> {
         let standard_input = [PathBuf::from("-")];
         let files = if files.is_empty() { &standard_input } else { files };
         let sources = files.iter().map(|file| open(file)).collect::<Result<Vec<_>, _>>()?;
         let names: Vec<String> = files.iter().map(|file| name(file)).collect();
         let (sender, pieces) = mpsc::channel(PIECES_MAX);
         let reading = Arc::new(Reading::default());
-        let reader = Reader { pieces: sender, reading: Arc::clone(&reading), is_exact };
+        let reader = Reader { pieces: sender, reading: Arc::clone(&reading), shape: shape.clone() };
         let named = names.clone();
         let read = move || {
-            for (file, (source, name)) in sources.into_iter().zip(named).enumerate() {
-                let problem = match reader.read_source(source, file) {
-                    Ok(()) => continue,
-                    Err(error) if Stopped::is_cause_of(&error) => return,
-                    Err(problem) => problem,
-                };
-                let failure = Failure::failed(format!("cannot read {name}: {problem}"));
+            if let Err((name, error)) = reader.read_all(&sources, &named)
+                && !Stopped::is_cause_of(&error)
+            {
+                let failure = Failure::failed(format!("cannot read {name}: {error}"));
                 // Sending fails if the producer has given up already.
-                return drop(reader.pieces.blocking_send(Err(failure)));
+                drop(reader.pieces.blocking_send(Err(failure)));
             }
         };
         let thread = std::thread::Builder::new().name("lines".to_owned()).spawn(read);
@@ -172,30 +134,85 @@ pub(super) fn total_bytes(files: &[PathBuf]) -> Option<u64> {
 struct Reader {
     pieces: mpsc::Sender<Result<Piece, Failure>>,
     reading: Arc<Reading>,
-    is_exact: bool,
+    shape: Shape,
 }
 
 impl Reader {
-    fn read_source(&self, source: File, file: usize) -> io::Result<()> {
-        let source = Box::new(Source::new(source, Arc::clone(&self.reading.is_stopped)));
-        if self.is_exact {
-            return self.read(source, file);
+    /// An error comes with the name of its file.
+    fn read_all<'a>(
+        &self,
+        files: &[File],
+        names: &'a [String],
+    ) -> Result<(), (&'a String, io::Error)> {
+        let is_csv = self.shape.format == Format::Csv;
+        for (file, name) in
+            files.iter().zip(names).filter(|(file, _)| is_csv && rows::is_regular(file))
+        {
+            let checked =
+                self.source(file).and_then(|source| rows::check(file, source, &self.shape));
+            checked.map_err(|error| (name, error))?;
+        }
+        for (index, (file, name)) in files.iter().zip(names).enumerate() {
+            let read = if is_csv { Self::read_rows } else { Self::read_lines };
+            read(self, file, index, name).map_err(|error| (name, error))?;
+        }
+        Ok(())
+    }
+
+    fn source(&self, file: &File) -> io::Result<Box<dyn Read + Send>> {
+        Ok(Box::new(Source::new(file.try_clone()?, Arc::clone(&self.reading.is_stopped))))
+    }
+
+    /// Returns false if the receiver is gone. The producer has failed then, and reports the reason.
+    fn send(&self, mut piece: Piece, name: &str) -> bool {
+        for warning in &mut piece.warnings {
+            *warning = format!("warning: {name}: {warning}");
+        }
+        self.pieces.blocking_send(Ok(piece)).is_ok()
+    }
+
+    fn read_rows(&self, source: &File, file: usize, name: &str) -> io::Result<()> {
+        let mut table = rows::open(self.source(source)?, &self.shape)?;
+        // The next row of a pipe may take long.
+        let bytes_min = if rows::is_regular(source) { READ_BYTES } else { 1 };
+        loop {
+            let mut piece = Piece::new(Vec::new(), LinePosition { file, line: 1 }, true);
+            let has_more = rows::fill(&mut piece, &mut table, bytes_min);
+            if has_more.is_err() {
+                self.reading.unfinished_bytes.store(table.row_bytes(), Ordering::Release);
+            }
+            piece.warnings = table.take_warnings();
+            if !self.send(piece, name) || !has_more? {
+                return Ok(());
+            }
+        }
+    }
+
+    fn read_lines(&self, source: &File, file: usize, name: &str) -> io::Result<()> {
+        let source = self.source(source)?;
+        if self.shape.format == Format::Bytes {
+            return self.read(source, file, name);
         }
         let text = decoded(source).map_err(|error| match error.kind() {
             io::ErrorKind::InvalidData => io::Error::other(format!("{error}{EXACT_HINT}")),
             _ => error,
         })?;
-        self.read(text, file)
+        self.read(text, file, name)
     }
 
     /// Reads one file to its end.
-    fn read(&self, mut text: Box<dyn Read + Send>, file: usize) -> io::Result<()> {
+    fn read(&self, mut text: Box<dyn Read + Send>, file: usize, name: &str) -> io::Result<()> {
         let (mut buffer, mut line) = (Vec::new(), 1);
+        let is_exact = self.shape.format == Format::Bytes;
+        let bytes_max =
+            LINE_BYTES_MAX * if self.shape.format == Format::Json { JSON_FACTOR } else { 1 };
+        // Lines that must be JSON cannot be misread silently.
+        let mut sample =
+            (self.shape.format == Format::Value && !self.shape.is_json()).then(Vec::new);
         loop {
             let filled = buffer.len();
-            if filled > LINE_BYTES_MAX {
-                let text =
-                    format!("a line is longer than {LINE_BYTES_MAX} bytes; is this a text file?");
+            if filled > bytes_max {
+                let text = format!("a line is longer than {bytes_max} bytes; is this a text file?");
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
             let is_last = self.read_more(&mut text, &mut buffer)? == 0;
@@ -208,20 +225,20 @@ impl Reader {
             };
             let rest = buffer.split_off(end);
             let mut bytes = std::mem::replace(&mut buffer, rest);
-            if is_last && line == 1 && !self.is_exact {
+            if is_last && line == 1 && !is_exact {
                 // A whole file without LF may use CR, as old Macs did.
                 let ends = bytes.iter_mut().filter(|byte| **byte == b'\r');
                 ends.for_each(|end| *end = b'\n');
             }
             let first = LinePosition { file, line };
             line += bytes.iter().map(|byte| u64::from(*byte == b'\n')).sum::<u64>();
-            let (read_bytes, is_exact) = (bytes.len() as u64, self.is_exact);
-            // If the receiver is gone, the producer has failed and reports the reason.
-            let is_gone = !bytes.is_empty()
-                && self
-                    .pieces
-                    .blocking_send(Ok(Piece { bytes, first, read_bytes, is_exact }))
-                    .is_err();
+            let mut piece = Piece::new(bytes, first, is_exact);
+            if let Some(lines) = &mut sample {
+                lines.extend_from_slice(&piece.bytes);
+                piece.warnings.extend(doubt_about_lines(name, lines));
+            }
+            sample.take_if(|_| line > SAMPLE_LINES || !piece.warnings.is_empty());
+            let is_gone = !piece.bytes.is_empty() && !self.send(piece, name);
             if is_gone || is_last {
                 return Ok(());
             }
@@ -270,8 +287,10 @@ mod tests {
 
     fn read_lines(text: &'static [u8], step: usize, is_exact: bool) -> Vec<String> {
         let (sender, mut receiver) = mpsc::channel(1_000);
-        let reader = Reader { pieces: sender, reading: Arc::default(), is_exact };
-        reader.read(Box::new(Slow(text, step, false)), 0).unwrap();
+        let format = if is_exact { Format::Bytes } else { Format::Value };
+        let shape = Shape { format, ..Shape::new("t") };
+        let reader = Reader { pieces: sender, reading: Arc::default(), shape };
+        reader.read(Box::new(Slow(text, step, false)), 0, "").unwrap();
         drop(reader);
         let mut lines = Vec::new();
         while let Ok(piece) = receiver.try_recv() {

@@ -8,27 +8,33 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{
-    Acks, Admin, Client, Compression, Producer, ProducerBuilder, TransactionState,
+    Acks, Admin, Client, Compression, DescribedTopic, Producer, ProducerBuilder, TransactionState,
 };
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::publish::{self, FieldPath, Format, KeySource, Shape};
+use thalweg_operations::text::{self, CsvOptions};
 use thalweg_operations::values;
 
 use super::lines::{Input, total_bytes};
 use super::progress::{Audience, Progress};
 use super::run::Run;
 use super::summary::Summary;
+use super::timeout::TimeoutSource;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
 use crate::signals::EndSignals;
 
+/// Long enough for a restart of the broker.
+const DELIVERY_TIMEOUT: Duration = Duration::from_mins(2);
+
 /// Options of `thalweg produce`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     thalweg produce events --file events.jsonl --key-field properties.net\n  \
+    thalweg produce customers --file customers.csv --format csv --key-field id\n  \
     tail -F app.log | thalweg produce logs --compression zstd --header host=web-1\n  \
     thalweg consume orders --format json | thalweg produce orders-copy --format json\n  \
     echo user-7 | thalweg produce users --format key        (a tombstone: it deletes the key)")]
@@ -46,6 +52,18 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_enum, default_value = "value")]
     format: Format,
 
+    /// The separator of the cells of CSV, such as ; or \t (default: the first row shows it)
+    #[arg(long, value_name = "SIGN", value_parser = text::cell_separator)]
+    csv_separator: Option<u8>,
+
+    /// The names of the columns of CSV without a heading
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
+    csv_columns: Vec<String>,
+
+    /// The number of lines above the table of CSV, such as a title
+    #[arg(long, value_name = "NUMBER")]
+    csv_skip_lines: Option<u32>,
+
     /// The key of every record
     #[arg(long, value_name = "TEXT", group = "key_source")]
     key: Option<String>,
@@ -54,11 +72,11 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "TEXT", group = "key_source", value_parser = publish::separator)]
     key_separator: Option<String>,
 
-    /// The field of each JSON line that becomes the record's key, such as properties.net
+    /// The field of each JSON line, or the column, that becomes the record's key, such as properties.net
     #[arg(short, long, value_name = "FIELD", group = "key_source")]
     key_field: Option<FieldPath>,
 
-    /// The field of each JSON line that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339
+    /// The field or column that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339
     #[arg(long, value_name = "FIELD")]
     timestamp_field: Option<FieldPath>,
 
@@ -82,13 +100,14 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "TIME", value_parser = values::duration)]
     linger: Option<Duration>,
 
-    /// The largest batch before compression (default 1MiB)
+    /// The largest batch before compression; a larger record gets a batch of its own (default 1MiB)
     #[arg(long, value_name = "SIZE", value_parser = values::bytes)]
     batch_bytes: Option<usize>,
 
-    /// Time limit for the delivery of a record, including all retries and a restart of the broker
-    #[arg(long, value_name = "TIME", default_value = "2min", value_parser = crate::wait::parse)]
-    delivery_timeout: Duration,
+    /// Time limit for the delivery of a record, including all retries and a restart of the broker (default: --timeout if
+    /// that is given, or else 2min)
+    #[arg(long, value_name = "TIME", value_parser = crate::wait::parse)]
+    delivery_timeout: Option<Duration>,
 
     /// Publish all lines or none, in one transaction with this transactional id; fences any other producer with the id
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
@@ -97,6 +116,9 @@ pub(crate) struct ProduceArgs {
     /// Time from the first record after which the broker aborts the transaction
     #[arg(long, value_name = "TIME", default_value = "1min", value_parser = crate::wait::parse, requires = "transaction")]
     transaction_timeout: Duration,
+
+    #[command(flatten)]
+    timeout_source: TimeoutSource,
 
     #[command(flatten)]
     connect: Connect,
@@ -162,10 +184,10 @@ impl ProduceArgs {
         }
         let client = self.connect.client()?;
         // Check first, so that an unreachable broker or an unknown topic is reported at once.
-        client.admin().describe_topic(&self.topic).await?;
+        let described = client.admin().describe_topic(&self.topic).await?;
         let signals = EndSignals::watch()?;
-        let input = Input::read(&self.files, self.format == Format::Bytes)?;
-        let (builder, topic) = (self.producer(&client), self.topic.as_str());
+        let input = Input::read(&self.files, &shape)?;
+        let (builder, topic) = (self.producer(&client, &described), self.topic.as_str());
         let Some(id) = &self.transaction else {
             let mut producer = builder.build().await?;
             let progress = self.progress(Some(producer.clone()), console);
@@ -215,14 +237,18 @@ impl ProduceArgs {
         reads_input && std::io::stdin().is_terminal()
     }
 
-    fn producer(&self, client: &Client) -> ProducerBuilder {
+    fn producer(&self, client: &Client, topic: &DescribedTopic) -> ProducerBuilder {
+        let timeout = self.timeout_source.is_given.then_some(self.connect.timeout);
+        let delivery_timeout = self.delivery_timeout.or(timeout).unwrap_or(DELIVERY_TIMEOUT);
+        let is_compressed = !matches!(self.compression, CompressionName::None);
         let mut builder = client
             .producer()
             .acks(self.acks.into())
             .compression(self.compression.into())
-            .delivery_timeout(self.delivery_timeout)
+            .record_bytes_max(publish::record_bytes_max(topic, is_compressed))
+            .delivery_timeout(delivery_timeout)
             // While the broker is down, the producer's memory is full. Wait for free memory as long as for a delivery.
-            .send_timeout(self.delivery_timeout);
+            .send_timeout(delivery_timeout);
         if let Some(linger) = self.linger {
             builder = builder.linger(linger);
         }
@@ -242,6 +268,11 @@ impl ProduceArgs {
         let shape = Shape {
             topic: self.topic.clone(),
             format: self.format,
+            csv: CsvOptions {
+                separator: self.csv_separator,
+                columns: self.csv_columns.clone(),
+                skip_lines: self.csv_skip_lines.unwrap_or_default(),
+            },
             key,
             timestamp_field: self.timestamp_field.clone(),
             headers: self.headers.clone(),

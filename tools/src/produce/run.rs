@@ -8,7 +8,8 @@ use thalweg_operations::failure::{Failure, undelivered};
 use thalweg_operations::publish::Shape;
 use thalweg_operations::{text, values};
 
-use super::lines::{EXACT_HINT, Input, LinePosition, Piece};
+use super::lines::{EXACT_HINT, Input};
+use super::piece::{LinePosition, Piece};
 use super::progress::Progress;
 use super::refusal::{culprit, is_of};
 use super::sink::Sink;
@@ -99,6 +100,9 @@ impl<'a, S: Sink> Run<'a, S> {
     }
 
     async fn send(&mut self, piece: &Piece) -> Result<(), Failure> {
+        for warning in &piece.warnings {
+            self.progress.note(warning);
+        }
         // An odd line of JSON is an error.
         let odd_lines = (!self.shape.is_json()).then(|| piece.odd_lines());
         for (position, line) in odd_lines.into_iter().flatten() {

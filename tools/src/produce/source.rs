@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::retry_on_intr;
 
 /// The interval at which a source without input checks whether it was stopped.
 const STOP_CHECK: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
@@ -37,7 +38,9 @@ impl Source {
     }
 
     fn wait_for_input(&self) -> io::Result<bool> {
-        Ok(poll(&mut [PollFd::new(&self.file, PollFlags::IN)], Some(&STOP_CHECK))? > 0)
+        // A signal interrupts the wait, and not every caller would read again.
+        let wait = || poll(&mut [PollFd::new(&self.file, PollFlags::IN)], Some(&STOP_CHECK));
+        Ok(retry_on_intr(wait)? > 0)
     }
 
     fn take_bytes(&mut self, target: &mut [u8]) -> io::Result<usize> {

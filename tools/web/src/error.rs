@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use thalweg_operations::{Failure, wording};
 
 /// The reason why a request has failed.
@@ -18,9 +18,15 @@ pub struct HttpError {
     /// The name of the cause, such as `unknown_topic`.
     pub(crate) error: Cow<'static, str>,
     /// The cause and its remedy, for people.
+    #[serde(serialize_with = "with_requests")]
     pub(crate) message: String,
     /// Whether the same request may succeed later, and cannot take effect twice.
     pub(crate) retriable: bool,
+}
+
+/// The reader of JSON may have no command line.
+fn with_requests<S: Serializer>(message: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&wording::with_requests(message))
 }
 
 impl HttpError {

@@ -1,12 +1,17 @@
 //! Input that is in memory as a whole, and its division into records.
 
+use std::borrow::Cow;
+use std::io;
+
 use bytes::Bytes;
 use serde_json::value::RawValue;
 
+use super::doubt::{doubt_about_body, doubt_about_lines};
 use super::draft::Draft;
 use super::json;
-use super::shape::Shape;
-use crate::{Failure, text};
+use super::shape::{Format, Shape};
+use super::table::Table;
+use crate::{Failure, FailureKind, text};
 
 /// The kind of data in a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +24,7 @@ pub enum Content {
     Json,
 }
 
-/// The input for one record, or for one record in each line.
+/// The input for one record, or for one record in each line or row.
 #[derive(Debug)]
 pub struct Body {
     bytes: Bytes,
@@ -46,9 +51,34 @@ impl Body {
         Ok(Self { bytes, content, has_lines })
     }
 
-    /// The input of each record with its line number.
-    pub(super) fn parts(&self) -> impl Iterator<Item = (u32, &[u8])> + Send {
-        Parts { body: self, lines: text::lines(&self.bytes), number: 0 }
+    /// The warning if the body seems to hold other records than `shape` makes of it. Only for the default format: any other
+    /// format says what the body is.
+    pub fn doubt(&self, shape: &Shape, media_type: &str) -> Option<String> {
+        match shape.format {
+            Format::Value if self.has_lines => doubt_about_lines(media_type, &self.bytes),
+            Format::Value => {
+                // A body that is stored byte for byte may still be text in another encoding.
+                let text = text::decoded_bytes(&self.bytes).ok()?;
+                doubt_about_body(media_type, &text, self.content == Content::Json)
+            }
+            Format::Bytes | Format::Key | Format::Json | Format::Csv => None,
+        }
+    }
+
+    pub(super) fn parts(&self, shape: &Shape) -> Result<Parts<'_>, Failure> {
+        let bytes = &*self.bytes;
+        if shape.format == Format::Csv {
+            return Table::open(bytes, &shape.csv)
+                .map(Parts::Rows)
+                .map_err(|error| malformed(&error));
+        }
+        if !self.has_lines {
+            return Ok(Parts::Lines(Box::new(std::iter::once((1, bytes.into())))));
+        }
+        let is_exact = self.content == Content::Bytes;
+        let lines =
+            text::lines(bytes).map(move |line| if is_exact { line } else { text::cleaned(line) });
+        Ok(Parts::Lines(Box::new((1..).zip(lines.map(Cow::Borrowed)))))
     }
 
     /// Parses a part, and checks that it is what the content promises. `None` if the part holds no record.
@@ -95,23 +125,36 @@ impl Body {
     }
 }
 
-struct Parts<'a, L> {
-    body: &'a Body,
-    lines: L,
-    /// The number of the part that was returned last.
-    number: u32,
+/// The input of one record, with the number of its first line.
+pub(super) type Part<'a> = (u32, Cow<'a, [u8]>);
+
+/// The parts of a body. They are made as they are needed, because rows may be far larger as JSON.
+pub(super) enum Parts<'a> {
+    Lines(Box<dyn Iterator<Item = Part<'a>> + Send + 'a>),
+    Rows(Table<&'a [u8]>),
 }
 
-impl<'a, L: Iterator<Item = &'a [u8]>> Iterator for Parts<'a, L> {
-    type Item = (u32, &'a [u8]);
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.number += 1;
-        let part = match (self.body.has_lines, self.body.content) {
-            (false, _) => (self.number == 1).then_some(&*self.body.bytes)?,
-            (true, Content::Bytes) => self.lines.next()?,
-            (true, _) => text::cleaned(self.lines.next()?),
-        };
-        Some((self.number, part))
+impl<'a> Parts<'a> {
+    /// `None` at the end.
+    pub(super) fn read(&mut self) -> Result<Option<Part<'a>>, Failure> {
+        Ok(match self {
+            Self::Lines(lines) => lines.next(),
+            Self::Rows(table) => {
+                let row = table.read().map_err(|error| malformed(&error))?;
+                row.map(|row| (u32::try_from(row.line).unwrap_or(u32::MAX), row.json.into()))
+            }
+        })
     }
+
+    /// The warnings about the parts that were read.
+    pub(super) fn take_warnings(&mut self) -> Vec<String> {
+        match self {
+            Self::Lines(_) => Vec::new(),
+            Self::Rows(table) => table.take_warnings(),
+        }
+    }
+}
+
+fn malformed(error: &io::Error) -> Failure {
+    Failure::new(FailureKind::Invalid, format!("nothing was stored; {error}"))
 }

@@ -1,7 +1,8 @@
 //! Finds the records that a topic would refuse, before any record is sent.
 
-use thalweg_client::{Client, ErrorCode, TopicId};
+use thalweg_client::{Client, DescribedTopic, ErrorCode, TopicId};
 use thalweg_protocol::batch::HEADER_BYTES;
+use thalweg_protocol::codec::varint;
 
 use super::body::Body;
 use super::draft::Draft;
@@ -17,6 +18,25 @@ const RECORDS_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// The bytes that a producer reserves in a batch for the lengths and deltas of a record, and of each header.
 const RECORD_OVERHEAD_BYTES: usize = 64;
 const HEADER_OVERHEAD_BYTES: usize = 20;
+
+/// The upper bound of a producer's options.
+const PRODUCER_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The value of a producer's `record_bytes_max` that admits every record that the topic takes. The topic's limit applies after
+/// compression, and to the exact size, which the producer overestimates.
+pub fn record_bytes_max(topic: &DescribedTopic, is_compressed: bool) -> usize {
+    const MARGIN_BYTES: usize = RECORD_OVERHEAD_BYTES + 200 * HEADER_OVERHEAD_BYTES;
+    let limit = if is_compressed { usize::MAX } else { batch_bytes_max(topic) };
+    limit.saturating_add(MARGIN_BYTES).min(PRODUCER_BYTES_MAX)
+}
+
+fn setting<'a>(topic: &'a DescribedTopic, key: &str) -> &'a str {
+    topic.configs.iter().find(|it| it.key == key).map_or("", |it| it.value.as_str())
+}
+
+fn batch_bytes_max(topic: &DescribedTopic) -> usize {
+    setting(topic, "max.message.bytes").parse().unwrap_or(usize::MAX)
+}
 
 /// The properties of a topic that decide whether it takes a record.
 #[derive(Clone, Copy, Debug)]
@@ -42,19 +62,16 @@ impl TopicRules {
                 format!("topic {name} has no partition {partition}, only 0 to {last}"),
             ));
         }
-        let setting = |key: &str| {
-            topic.configs.iter().find(|it| it.key == key).map_or("", |it| it.value.as_str())
-        };
         Ok(Self {
             id: topic.id,
             partitions,
             is_replicated: topic.partitions.iter().any(|it| it.replicas.len() > 1),
-            batch_bytes_max: setting("max.message.bytes").parse().unwrap_or(usize::MAX),
-            needs_keys: setting("cleanup.policy").contains("compact"),
+            batch_bytes_max: batch_bytes_max(&topic),
+            needs_keys: setting(&topic, "cleanup.policy").contains("compact"),
         })
     }
 
-    /// Returns the size of a batch that holds only this record.
+    /// Returns the size that a producer reserves for a batch with only this record.
     pub(super) fn check(&self, shape: &Shape, draft: &Draft<'_>) -> Result<usize, Failure> {
         let topic = &shape.topic;
         if self.needs_keys && draft.key.is_none() {
@@ -71,16 +88,18 @@ impl TopicRules {
                 values::grouped(self.batch_bytes_max),
             )));
         }
-        Ok(bytes)
+        let headers = draft.headers.len() + shape.headers.len();
+        Ok(bytes + RECORD_OVERHEAD_BYTES + headers * HEADER_OVERHEAD_BYTES)
     }
 
     /// Checks every record of a body. Returns the size of the largest, as [`Self::check`] does.
     pub(super) async fn check_all(&self, shape: &Shape, body: &Body) -> Result<usize, Failure> {
         let (mut largest, mut total, mut pace) = (0, 0, Pace::default());
-        for (line, part) in body.parts() {
+        let mut parts = body.parts(shape)?;
+        while let Some((line, part)) = parts.read()? {
             let locate = |text| format!("{}: {text}; nothing was stored", body.name(line));
             let draft = body
-                .checked(shape, part)
+                .checked(shape, &part)
                 .map_err(|problem| Failure::new(FailureKind::Invalid, locate(problem)))?;
             if let Some(draft) = draft {
                 let bytes = self.check(shape, &draft).map_err(|it| it.map_text(locate))?;
@@ -106,13 +125,19 @@ fn too_large(text: String) -> Failure {
     Failure::new(FailureKind::Refused(ErrorCode::BatchTooLarge), text)
 }
 
+/// The exact size of a batch with only this record, so that a copy of the largest record that a topic holds is not refused.
 fn batch_bytes(shape: &Shape, draft: &Draft<'_>) -> usize {
-    let length = |field: Option<&[u8]>| field.map_or(0, <[u8]>::len);
-    let own = draft.headers.iter().map(|(name, value)| name.len() + length(value.as_deref()));
-    let common = shape.headers.iter().map(|(name, value)| name.len() + value.len());
-    let headers: usize = own.chain(common).map(|bytes| bytes + HEADER_OVERHEAD_BYTES).sum();
-    let payload = length(draft.key.as_deref()) + length(draft.value.as_deref()) + headers;
-    HEADER_BYTES + RECORD_OVERHEAD_BYTES + payload
+    /// The attributes, and the deltas of timestamp and offset.
+    const FIXED_BYTES: usize = 3;
+    let prefix = |count: usize| varint::i64_bytes(i64::try_from(count).unwrap_or(i64::MAX));
+    let sized = |length: usize| prefix(length) + length;
+    let field = |field: Option<&[u8]>| sized(field.map_or(0, <[u8]>::len));
+    let own = draft.headers.iter().map(|(name, value)| sized(name.len()) + field(value.as_deref()));
+    let common = shape.headers.iter().map(|(name, value)| sized(name.len()) + sized(value.len()));
+    let headers =
+        prefix(draft.headers.len() + shape.headers.len()) + own.chain(common).sum::<usize>();
+    HEADER_BYTES
+        + sized(FIXED_BYTES + field(draft.key.as_deref()) + field(draft.value.as_deref()) + headers)
 }
 
 /// Tells a loop over a large body when to let the other tasks of its thread run.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use thalweg_client::{Delivered, Producer, Receipt, SendError};
 
-use super::body::Body;
+use super::body::{Body, Parts};
 use super::check::Pace;
 use super::report::{FailedLines, Publication, Published, StoredRecords};
 use super::shape::Shape;
@@ -16,16 +16,21 @@ const WAITING_MAX: usize = 64 * 1024;
 
 /// Sends all records and waits for their outcomes. After a failure no further record is sent, so that a body does not wait for
 /// one delivery timeout after the other.
-pub(super) async fn deliver(producer: &Producer, shape: &Shape, body: &Body) -> Publication {
+pub(super) async fn deliver(
+    producer: &Producer,
+    shape: &Shape,
+    body: &Body,
+    mut parts: Parts<'_>,
+) -> Publication {
     let (started, before) = (Started::now(), producer.stats());
     let (mut tally, mut pace, mut bytes) = (Tally::default(), Pace::default(), 0);
     let mut waiting: VecDeque<(u32, Receipt)> = VecDeque::new();
     let mut unsent = Vec::new();
-    for (line, part) in body.parts() {
+    while let Ok(Some((line, part))) = parts.read() {
         if pace.is_due(part.len()) {
             tokio::task::yield_now().await;
         }
-        let Ok(Some(draft)) = body.draft(shape, part) else { continue };
+        let Ok(Some(draft)) = body.draft(shape, &part) else { continue };
         if waiting.len() >= WAITING_MAX
             && let Some((line, receipt)) = waiting.pop_front()
         {
@@ -60,7 +65,7 @@ pub(super) async fn deliver(producer: &Producer, shape: &Shape, body: &Body) -> 
         sent_bytes: after.bytes - before.bytes,
         retries: after.retries - before.retries,
     };
-    Publication { totals, offsets, failed: tally.failed }
+    Publication { totals, offsets, failed: tally.failed, warnings: parts.take_warnings() }
 }
 
 /// The outcomes so far.

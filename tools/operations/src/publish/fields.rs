@@ -8,6 +8,7 @@ use serde_json::value::RawValue;
 use thalweg_protocol::TimestampMs;
 
 use super::json::LIST_HINT;
+use super::table::LAYOUT_HINT;
 use crate::timestamp;
 
 /// The names from the outermost object to the field, such as `properties.net`.
@@ -46,6 +47,19 @@ impl FieldPath {
             };
         }
         Ok(found)
+    }
+
+    /// The column of this name in a row of CSV. Headings are typed by people, so the case of their letters may differ.
+    pub(super) fn column(&self, row: &RawValue) -> Result<Self, String> {
+        let (wanted, cells) = (self.names.join("."), fields(row).unwrap_or_default());
+        let similar = || cells.keys().find(|name| name.to_lowercase() == wanted.to_lowercase());
+        match cells.get_key_value(&wanted).map(|(name, _)| name).or_else(similar) {
+            Some(name) => Ok(Self { names: vec![name.clone()] }),
+            None => Err(format!(
+                "there is no column {self}, only {}{LAYOUT_HINT}",
+                listed(cells.keys())
+            )),
+        }
     }
 
     /// The field as a record key; `None` for null. A number keeps its original digits.

@@ -118,6 +118,9 @@ pub(super) fn problem(line: &[u8], error: &serde_json::Error) -> String {
         [.., b','] => {
             format!("{error}; expected one value on each line, without a comma behind it")
         }
+        [first, ..] if !b"{[".contains(first) && line.iter().any(|byte| b",;\t".contains(byte)) => {
+            format!("{error}; `--format csv` reads CSV")
+        }
         _ => error.to_string(),
     }
 }

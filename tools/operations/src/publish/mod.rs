@@ -1,23 +1,31 @@
 //! Turns lines into records, and publishes the records of a body that is in memory as a whole.
 //!
+//! [`Table`] turns a row of CSV into a line.
 //! [`Shape`] parses a line, for every frontend. [`Publisher`] checks all records of a [`Body`] before it sends the first, and
 //! reports the outcome of each.
 
 mod body;
 mod check;
 mod delivery;
+mod doubt;
 mod draft;
 mod fields;
 mod json;
 mod publisher;
 mod report;
 mod republish;
+mod schemas;
 mod shape;
+mod table;
 
 pub use body::{Body, Content};
+pub use check::record_bytes_max;
+pub use doubt::{SAMPLE_LINES, doubt_about_lines};
 pub use draft::{Draft, Header};
 pub use fields::FieldPath;
 pub use publisher::Publisher;
 pub use report::{FailedLines, Publication, Published, StoredRecords};
 pub use republish::{Republished, republish};
+pub use schemas::missing_schema;
 pub use shape::{Format, KeySource, Shape, separator};
+pub use table::{JsonRow, Table};

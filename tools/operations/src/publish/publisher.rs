@@ -67,7 +67,7 @@ impl Publisher {
         let rules = TopicRules::fetch(client, shape).await?;
         let purpose = Purpose::new(rules, rules.check_all(shape, body).await?);
         let producer = self.take(client, purpose).await?;
-        let publication = deliver(&producer, shape, body).await;
+        let publication = deliver(&producer, shape, body, body.parts(shape)?).await;
         if publication.failed.is_empty() {
             self.keep(purpose, producer);
         }

@@ -31,6 +31,9 @@ pub struct Publication {
     /// The records without an acknowledgement, by cause; absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed: Vec<FailedLines>,
+    /// Signs that the body was meant as other records than those that were stored; absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// The records that one partition has stored. Records of other producers may lie between them.

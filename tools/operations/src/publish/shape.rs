@@ -1,5 +1,7 @@
 //! Converts a line to a record with key, value, timestamp, headers and partition.
 
+use std::borrow::Cow;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -8,7 +10,9 @@ use thalweg_client::Record;
 use super::draft::Draft;
 use super::fields::FieldPath;
 use super::json;
+use super::table;
 use crate::Failure;
+use crate::text::CsvOptions;
 use crate::wording::FIELDS_NEED_VALUES;
 
 /// The format of a line.
@@ -24,6 +28,8 @@ pub enum Format {
     Key,
     /// A whole record, as `consume --format json` prints it
     Json,
+    /// A row of CSV below a heading; the value is a JSON object with a field for each column
+    Csv,
 }
 
 /// The source of the key.
@@ -39,10 +45,11 @@ pub enum KeySource {
 }
 
 /// The options that determine how a line becomes a record.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Shape {
     pub topic: String,
     pub format: Format,
+    pub csv: CsvOptions,
     pub key: KeySource,
     pub timestamp_field: Option<FieldPath>,
     pub headers: Vec<(String, String)>,
@@ -62,6 +69,7 @@ impl Shape {
         Self {
             topic: topic.to_owned(),
             format: Format::Value,
+            csv: CsvOptions::default(),
             key: KeySource::Line,
             timestamp_field: None,
             headers: Vec::new(),
@@ -72,15 +80,24 @@ impl Shape {
     /// Fails if the options contradict each other.
     pub fn check(&self) -> Result<(), Failure> {
         let takes_fields = self.key != KeySource::Line || self.timestamp_field.is_some();
-        if !self.format.is_value() && takes_fields {
-            return Err(Failure::usage(FIELDS_NEED_VALUES));
-        }
-        Ok(())
+        let is_csv = self.format == Format::Csv;
+        let problem = if is_csv && matches!(self.key, KeySource::Before(_)) {
+            "in CSV, `--key-field` names the column with the key, and `--csv-separator` separates the cells"
+        } else if !is_csv && self.csv != CsvOptions::default() {
+            "`--csv-separator`, `--csv-columns` and `--csv-skip-lines` need `--format csv`"
+        } else if table::repeated(&self.csv.columns).is_some() {
+            "`--csv-columns` names a column twice"
+        } else if !is_csv && !self.format.is_value() && takes_fields {
+            FIELDS_NEED_VALUES
+        } else {
+            return Ok(());
+        };
+        Err(Failure::usage(problem))
     }
 
     /// Whether each line is JSON and so must be UTF-8.
     pub fn is_json(&self) -> bool {
-        self.format == Format::Json || self.has_fields()
+        matches!(self.format, Format::Json | Format::Csv) || self.has_fields()
     }
 
     fn has_fields(&self) -> bool {
@@ -99,7 +116,9 @@ impl Shape {
             return Ok(None);
         }
         let mut draft = match self.format {
-            Format::Value | Format::Bytes => Draft { value: Some(line.into()), ..Draft::default() },
+            Format::Value | Format::Bytes | Format::Csv => {
+                Draft { value: Some(line.into()), ..Draft::default() }
+            }
             Format::Key => Draft { key: Some(line.into()), ..Draft::default() },
             Format::Json => json::record(line)?,
         };
@@ -110,12 +129,7 @@ impl Shape {
                     format!("the line is not JSON, so it has no fields: {problem}")
                 })
             })?;
-            if let Some(field) = &self.timestamp_field {
-                draft.timestamp = Some(field.timestamp(json)?);
-            }
-            if let KeySource::Field(field) = &self.key {
-                draft.key = field.key(json)?.map(|key| key.into_owned().into_bytes().into());
-            }
+            self.take_fields(json, &mut draft)?;
         }
         match &self.key {
             KeySource::Fixed(key) => draft.key = Some(key.as_bytes().into()),
@@ -135,6 +149,23 @@ impl Shape {
             KeySource::Line | KeySource::Field(_) => {}
         }
         Ok(Some(draft))
+    }
+
+    /// Sets the timestamp and the key that come from fields.
+    fn take_fields<'a>(&'a self, json: &RawValue, draft: &mut Draft<'_>) -> Result<(), String> {
+        let is_row = self.format == Format::Csv;
+        let find = |field: &'a FieldPath| {
+            if is_row { field.column(json).map(Cow::Owned) } else { Ok(Cow::Borrowed(field)) }
+        };
+        if let Some(field) = &self.timestamp_field {
+            draft.timestamp = Some(find(field)?.timestamp(json)?);
+        }
+        if let KeySource::Field(field) = &self.key {
+            // An empty cell is the null of CSV.
+            let key = find(field)?.key(json)?.filter(|key| !(is_row && key.is_empty()));
+            draft.key = key.map(|key| key.into_owned().into_bytes().into());
+        }
+        Ok(())
     }
 
     /// The record of a line.
@@ -179,8 +210,6 @@ fn split<'a>(line: &'a [u8], separator: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
 
 #[cfg(test)]
 mod tests {
-    use std::borrow::Cow;
-
     use super::*;
 
     fn shape(format: Format, key: KeySource) -> Shape {

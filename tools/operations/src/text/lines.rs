@@ -2,7 +2,7 @@
 
 use std::io::BufRead;
 
-const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
+pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 
 /// The lines without their LF. The last line needs none.
 pub fn lines(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {

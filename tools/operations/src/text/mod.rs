@@ -1,14 +1,17 @@
 //! Reads text files as people save them: with a byte-order mark, in UTF-16, compressed, or with other line ends.
 //!
-//! Owns the conversion from bytes to text. For a file that is not text, the error names the cause.
+//! Owns the conversion from bytes to text, lines and rows of CSV. For a file that is not text, the error names the cause.
 
 mod decode;
 mod encoding;
 mod file;
 mod lines;
+mod rows;
 mod utf16;
 
 pub use decode::{decoded, decoded_bytes};
 pub use encoding::{is_binary, is_odd, problem};
 pub use file::{STANDARD_INPUT, name, read_file, read_properties};
 pub use lines::{cleaned, lines};
+pub use rows::{CsvOptions, cell_separator};
+pub(crate) use rows::{Row, Rows, invalid};

@@ -191,6 +191,30 @@ fn record_above_topic_limit_is_named_and_others_are_stored() {
     assert_eq!(consumed(&broker, "small", "value"), lines(0) + "before\nafter\n");
 }
 
+#[test]
+fn copy_carries_records_up_to_the_limit_of_the_topic() {
+    /// The header of the batch, and the lengths and deltas of the record.
+    const OVERHEAD_BYTES: usize = 61 + 11;
+    let (_folder, broker) = broker();
+    broker.run(&["topic", "create", "old", "new", "--config", "max.message.bytes=1048588"]).good();
+    broker.run(&["topic", "create", "wide", "--config", "max.message.bytes=3000000"]).good();
+    let lines = |bytes: usize| format!("first\n{}\nlast\n", "x".repeat(bytes));
+    let fitting = lines(1_048_588 - OVERHEAD_BYTES);
+    broker.run_with(&["produce", "old"], fitting.as_bytes()).good();
+    let printed = consumed(&broker, "old", "json");
+    broker.run_with(&["produce", "new", "--format", "json"], printed.as_bytes()).good();
+    assert!(consumed(&broker, "new", "value") == fitting);
+
+    let large = lines(2_000_000);
+    broker.run_with(&["produce", "wide"], large.as_bytes()).good();
+    assert!(consumed(&broker, "wide", "value") == large);
+    broker
+        .run_with(&["produce", "old"], large.as_bytes())
+        .failed(1, &["line 2: ", "max.message.bytes", "1 of 1"]);
+    // The limit applies after compression.
+    broker.run_with(&["produce", "old", "--compression", "lz4"], large.as_bytes()).good();
+}
+
 /// Starts a `produce` that waits for more input.
 fn reading(broker: &Broker, args: &[&str]) -> Child {
     let mut command = broker.command(&[&["produce", "events"], args].concat());
@@ -261,6 +285,28 @@ fn second_signal_ends_command_without_broker() {
     assert!(told.contains("ended at once"), "{told}");
     let mut usage = broker.command(&["produce", "--help"]);
     assert!(run(&mut usage, b"").good().stdout.contains("tombstone"));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn given_timeout_also_limits_the_delivery() {
+    let (_folder, mut broker) = broker();
+    broker.run(&["topic", "create", "events"]).good();
+    let (mut produce, mut stdin) = until_blocking("a command that has started in time", || {
+        let mut produce = reading(&broker, &["--timeout", "500ms"]);
+        let mut stdin = produce.stdin.take().unwrap();
+        drop(stdin.write_all(b"line\n"));
+        let has_ended = until_blocking("the line is stored, or the command ends", || {
+            let has_ended = produce.try_wait().unwrap().is_some();
+            (has_ended || broker.records("events") > 0).then_some(has_ended)
+        });
+        (!has_ended).then_some((produce, stdin))
+    });
+    broker.kill();
+    drop(stdin.write_all(b"line\n"));
+    let told = errors(&mut produce).recv_timeout(DEADLINE).unwrap();
+    assert_eq!(wait(&mut produce).code(), Some(1));
+    assert!(!told.contains(" min)"), "the default of two minutes has applied: {told}");
 }
 
 /// Regression: a command panicked when it could not write its log.

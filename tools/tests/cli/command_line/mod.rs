@@ -5,6 +5,7 @@ mod apply;
 mod cluster;
 mod container;
 mod contexts;
+mod csv;
 mod defaults;
 mod demo;
 mod from_kafka;

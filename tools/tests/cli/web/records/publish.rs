@@ -175,6 +175,68 @@ fn bad_bodies_name_their_cause_and_store_nothing() {
 }
 
 #[test]
+fn rows_of_csv_become_records_or_nothing_is_stored() {
+    let api = Api::start(1);
+    let table = "\u{FEFF}id;note\r\n7;\"a;\r\nb\"\r\n";
+    api.publish("format=csv", BYTES, format!("{table}8\r\n"))
+        .failed(400, &["line 4: the row has 1 cell", "`csv_separator`"]);
+    api.publish("format=csv&key_field=name", BYTES, table)
+        .failed(400, &["line 2: ", "only id, note"]);
+    api.publish("csv_columns=a", BYTES, table).failed(400, &["need `format=csv`"]);
+    let answer = api.publish("format=csv&key_field=ID", "text/csv", utf16(table)).good().json();
+    assert!(answer["warnings"].is_null(), "{answer}");
+    api.publish(
+        "format=csv&csv_columns=id,note&csv_separator=:&csv_skip_lines=1",
+        BYTES,
+        "Title\n8:c",
+    )
+    .good();
+    assert_eq!(api.values(""), [r#"{"id":"7","note":"a;\nb"}"#, r#"{"id":"8","note":"c"}"#]);
+    assert_eq!(api.read("count=1").json()["key"], "7");
+}
+
+#[test]
+fn several_records_in_one_are_stored_with_a_warning() {
+    let api = Api::start(1);
+    for (media_type, body, remedy) in [
+        (
+            "application/vnd.kafka.json.v2+json",
+            r#"{"records":[{"value":1},{"value":2}]}"#,
+            "format=json",
+        ),
+        ("application/ndjson", "{}\n{}\n", "`lines=true`"),
+        ("text/csv", "a,b\n1,2\n", "`format=csv`"),
+    ] {
+        let answer = api.publish("", media_type, body).good().json();
+        assert!(answer["warnings"][0].as_str().unwrap().contains(remedy), "{answer}");
+        assert_eq!(api.values("last=1"), [body]);
+        assert!(api.publish("format=bytes", media_type, body).good().json()["warnings"].is_null());
+    }
+    let answer = api.publish("lines=true", "text/plain", "a,b\n1,2\n").good().json();
+    assert!(answer["warnings"][0].as_str().unwrap().contains("`format=csv`"), "{answer}");
+}
+
+#[test]
+fn record_of_exactly_the_limit_is_stored() {
+    let api = Api::start(1);
+    api.run("topic alter events -c max.message.bytes=1048576");
+    // The header of the batch, the lengths and deltas of the record, its key and its header.
+    let fitting = (1 << 20) - 61 - 11 - 1 - 4;
+    api.publish("key=k&header=a%3Db", BYTES, vec![0; fitting]).good();
+    api.publish("key=k&header=a%3Db", BYTES, vec![0; fitting + 1])
+        .failed(413, &["1,048,577 bytes"]);
+}
+
+#[test]
+fn hints_name_requests_but_pages_name_commands() {
+    let api = Api::start(1);
+    let refused =
+        api.http.post("/v1/topics/other/records", JSON, "{}").failed(404, &["`POST /v1/topics`"]);
+    assert!(!refused.text().contains("thalweg "), "{}", refused.text());
+    api.http.get("/topics/other/publish").failed(404, &["thalweg topic list"]);
+}
+
+#[test]
 fn a_partial_failure_lists_exactly_the_missing_lines() {
     let api = Api::start(4);
     api.run("topic alter events -c message.timestamp.after.max.ms=1h");

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use thalweg_operations::publish::{
     Body, Content, Format, KeySource, Publication, Publisher, Shape, separator,
 };
-use thalweg_operations::{Failure, FailureKind, values};
+use thalweg_operations::text::{CsvOptions, cell_separator};
+use thalweg_operations::{Failure, FailureKind, values, wording};
 
 use super::parameter::{at_most_one, optional, repeated};
 use super::stream::LINES;
@@ -22,13 +23,19 @@ pub(super) struct PublishQuery {
     /// Publish a record for each line, whatever the media type is.
     #[serde(default)]
     lines: bool,
+    /// With `format=csv`, the separator of the cells. By default the first row shows it.
+    csv_separator: Option<String>,
+    /// With `format=csv`, the names of the columns of a table without a heading, separated by commas.
+    csv_columns: Option<String>,
+    /// With `format=csv`, the number of lines above the table.
+    csv_skip_lines: Option<u32>,
     /// The key of every record.
     key: Option<String>,
     /// The text that separates key and value, such as `:` or `\t`.
     key_separator: Option<String>,
-    /// The field of each JSON value that becomes the record's key, such as `customer.id`.
+    /// The field of each JSON value, or the column, that becomes the record's key, such as `customer.id`.
     key_field: Option<String>,
-    /// The field of each JSON value that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339.
+    /// The field or column that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339.
     timestamp_field: Option<String>,
     /// A header for every record, written as `NAME=VALUE`.
     #[serde(default)]
@@ -50,9 +57,19 @@ impl PublishQuery {
         let field = optional("key_field", self.key_field.as_deref(), str::parse)?;
         let key = fixed.or(before.map(KeySource::Before)).or(field.map(KeySource::Field));
         let timestamp_field = self.timestamp_field.as_deref();
+        let columns = self.csv_columns.iter().flat_map(|names| names.split(','));
         Ok(Shape {
             topic: topic.to_owned(),
             format: self.format.unwrap_or_default(),
+            csv: CsvOptions {
+                separator: optional(
+                    "csv_separator",
+                    self.csv_separator.as_deref(),
+                    cell_separator,
+                )?,
+                columns: columns.map(str::to_owned).collect(),
+                skip_lines: self.csv_skip_lines.unwrap_or_default(),
+            },
             key: key.unwrap_or(KeySource::Line),
             timestamp_field: optional("timestamp_field", timestamp_field, str::parse)?,
             headers: repeated("header", &self.header, values::pair)?,
@@ -63,6 +80,9 @@ impl PublishQuery {
 
 /// The kind of data in a body, and whether each of its lines is a record.
 fn layout(media_type: &str, shape: &Shape, lines: bool) -> (Content, bool) {
+    if shape.format == Format::Csv {
+        return (Content::Text, true);
+    }
     let is_json = media_type == "application/json" || media_type.ends_with("+json");
     let is_json_lines = matches!(media_type, LINES | "application/jsonl");
     // The output of `consume` needs no media type.
@@ -85,13 +105,17 @@ pub(super) async fn publish(
     let mut shape = query.shape(&topic)?;
     let media_type = raw.media_type.as_deref().unwrap_or_default();
     let (content, has_lines) = layout(media_type, &shape, query.lines);
+    // `raw` lives until the response, so that a converted body still counts against the memory for bodies.
+    let body = Body::new(&raw.bytes, content, has_lines)?;
+    let doubt = body.doubt(&shape, media_type);
     if !has_lines && shape.format == Format::Value {
         // Empty lines may be skipped, but an empty body is a value.
         shape.format = Format::Bytes;
     }
-    // `raw` lives until the response, so that a converted body still counts against the memory for bodies.
-    let body = Body::new(&raw.bytes, content, has_lines)?;
-    let publication = caller.cached::<Publisher>().publish(caller.client(), &shape, &body).await?;
+    let mut publication =
+        caller.cached::<Publisher>().publish(caller.client(), &shape, &body).await?;
+    let warnings = publication.warnings.into_iter().chain(doubt);
+    publication.warnings = warnings.map(wording::for_http).collect();
     Ok(match error_of(&publication) {
         None => Json(publication).into_response(),
         Some(error) => (error.status, Json(Incomplete { error, publication })).into_response(),

@@ -17,11 +17,15 @@ const BYTES: &str = "application/octet-stream";
 pub(in crate::api) fn routes() -> Vec<Route> {
     vec![
         Route::post("/v1/topics/{topic}/records", publish)
-            .named("publishRecords", "Publish the body as one record, or a record for each line")
+            .named(
+                "publishRecords",
+                "Publish the body as one record, or a record for each line or row",
+            )
             .query::<PublishQuery>()
             .raw_body("application/json")
             .raw_body(LINES)
             .raw_body("text/plain")
+            .raw_body("text/csv")
             .raw_body(BYTES)
             .response::<Publication>(StatusCode::OK)
             .publishes(),

@@ -1,0 +1,187 @@
+//! Turns each row of CSV into a JSON object, whose fields have the names in the heading.
+//!
+//! Every cell stays text: `007` and `1,5` have no type that could be told from the file.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead};
+
+use crate::text::{CsvOptions, Row, Rows, invalid};
+use crate::{timestamp, values};
+
+/// The name of a first column without a name, in which pandas and R number the rows.
+const FIRST_COLUMN: &str = "column_1";
+
+const NO_HEADING: &str = "if the table has no heading, name its columns with `--csv-columns`";
+
+pub(super) const LAYOUT_HINT: &str = "\n  hint: quote a cell that contains the separator; `--csv-separator` names another separator, \
+    and `--csv-skip-lines` skips lines above the table";
+
+/// A row as the value of a record.
+#[derive(Debug)]
+pub struct JsonRow {
+    /// The line in which the row begins, from 1.
+    pub line: u64,
+    /// One line, without a line end.
+    pub json: Vec<u8>,
+}
+
+/// The rows below the heading.
+pub struct Table<R> {
+    rows: Rows<R>,
+    /// Empty for a column that must have no cells.
+    names: Vec<String>,
+    /// The line of the heading; `None` if the options name the columns.
+    heading_line: Option<u64>,
+    /// Whether the heading had no separator to go by.
+    may_have_other_separator: bool,
+    has_rows: bool,
+    /// The warnings about rows that were given, each only for the first row that it applies to.
+    given: BTreeSet<&'static str>,
+    warnings: Vec<String>,
+}
+
+impl<R: BufRead> Table<R> {
+    /// Reads the heading. Malformed CSV is an error of the kind `InvalidData`, which names the line.
+    pub fn open(input: R, options: &CsvOptions) -> io::Result<Self> {
+        let mut rows = Rows::open(input, options)?;
+        let heading = if options.columns.is_empty() { rows.read()? } else { None };
+        let heading_line = heading.as_ref().map(|row| row.line);
+        let names = names(heading.as_ref().map_or(&options.columns, |row| &row.cells));
+        let mut warnings = Vec::new();
+        if let Some(line) = heading_line {
+            if let Some(name) = repeated(&names) {
+                let problem = format!("the heading has two columns named {name:?}; {NO_HEADING}");
+                return Err(invalid(line, &format!("{problem}{LAYOUT_HINT}")));
+            }
+            let is_data = |name: &&String| is_number(name) || timestamp::parse(name).is_some();
+            warnings.extend(names.iter().find(is_data).map(|name| {
+                format!("line {line} is taken for the heading, although it has the cell {name:?}; {NO_HEADING}")
+            }));
+        }
+        Ok(Self {
+            may_have_other_separator: names.len() == 1 && options.separator.is_none(),
+            rows,
+            names,
+            heading_line,
+            has_rows: false,
+            given: BTreeSet::new(),
+            warnings,
+        })
+    }
+
+    /// The next row; `None` at the end.
+    pub fn read(&mut self) -> io::Result<Option<JsonRow>> {
+        while let Some(row) = self.rows.read()? {
+            let line = row.line;
+            if self.is_heading(&row) {
+                self.warn_once(line, "repeats the heading; such lines are skipped");
+                continue;
+            }
+            self.check(&row)
+                .map_err(|problem| invalid(line, &format!("{problem}{LAYOUT_HINT}")))?;
+            if is_total(&row) {
+                self.warn_once(line, "seems to hold totals, and becomes a record, too");
+            }
+            self.has_rows = true;
+            return Ok(Some(JsonRow { line, json: self.json(&row)? }));
+        }
+        if !self.has_rows {
+            self.warnings.push("the table has no rows below its heading".to_owned());
+        }
+        Ok(None)
+    }
+
+    /// The bytes that were read of the current row.
+    pub const fn row_bytes(&self) -> usize {
+        self.rows.row_bytes()
+    }
+
+    /// The warnings since the last call.
+    pub fn take_warnings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.warnings)
+    }
+
+    fn warn_once(&mut self, line: u64, warning: &'static str) {
+        if self.given.insert(warning) {
+            self.warnings.push(format!("line {line} {warning}"));
+        }
+    }
+
+    /// In a single column, a cell may well equal the column's name.
+    fn is_heading(&self, row: &Row) -> bool {
+        let is_equal = |(name, cell): (&String, &String)| name == cell.trim();
+        self.names.len() > 1
+            && row.cells.len() >= self.names.len()
+            && self.names.iter().zip(&row.cells).all(is_equal)
+    }
+
+    fn check(&self, row: &Row) -> Result<(), String> {
+        let source = || match self.heading_line {
+            Some(line) => format!("the heading in line {line}"),
+            None => "`--csv-columns`".to_owned(),
+        };
+        let is_unnamed = |index: usize| self.names.get(index).is_none_or(String::is_empty);
+        let mut cells = row.cells.iter().enumerate();
+        let problem = if row.cells.len() < self.names.len() {
+            let (cells, columns) = (values::count(row.cells.len(), "cell"), self.names.len());
+            format!("the row has {cells}, but {} has {columns} columns", source())
+        } else if let Some((index, _)) =
+            cells.find(|(at, cell)| is_unnamed(*at) && !cell.is_empty())
+        {
+            format!(
+                "the row has a cell in column {}, for which {} has no name",
+                index + 1,
+                source()
+            )
+        } else if self.may_have_other_separator
+            && !self.has_rows
+            && row.cells.iter().any(|cell| cell.contains([';', '\t']))
+        {
+            format!("the row seems to have several cells, but {} has one column", source())
+        } else {
+            return Ok(());
+        };
+        Err(format!("{problem} (with the separator {:?})", self.rows.separator()))
+    }
+
+    /// Keeps the order of the columns.
+    fn json(&self, row: &Row) -> serde_json::Result<Vec<u8>> {
+        let fields = self.names.iter().zip(&row.cells).filter(|(name, _)| !name.is_empty());
+        let mut json = Vec::new();
+        serde::Serializer::collect_map(&mut serde_json::Serializer::new(&mut json), fields)?;
+        Ok(json)
+    }
+}
+
+/// The names without the empty cells at the end.
+fn names(heading: &[String]) -> Vec<String> {
+    let mut names: Vec<String> = heading.iter().map(|cell| cell.trim().to_owned()).collect();
+    while names.pop_if(|name| name.is_empty()).is_some() {}
+    if let [first, others @ ..] = names.as_mut_slice()
+        && first.is_empty()
+        && !others.iter().any(String::is_empty)
+    {
+        FIRST_COLUMN.clone_into(first);
+    }
+    names
+}
+
+/// A name that occurs twice.
+pub(super) fn repeated(names: &[String]) -> Option<&str> {
+    let mut seen = BTreeSet::new();
+    names.iter().map(|name| name.trim()).find(|name| !name.is_empty() && !seen.insert(*name))
+}
+
+fn is_number(cell: &str) -> bool {
+    cell.contains(|char: char| char.is_ascii_digit())
+        && cell.replace(',', ".").parse::<f64>().is_ok()
+}
+
+fn is_total(row: &Row) -> bool {
+    const LABELS: [&str; 5] = ["total", "totals", "subtotal", "grand total", "sum"];
+    let label = row.cells.first().map_or("", |cell| cell.trim_end_matches(':'));
+    LABELS.iter().any(|known| label.eq_ignore_ascii_case(known))
+}
+
+#[cfg(test)]
+mod tests;

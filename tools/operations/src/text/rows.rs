@@ -1,0 +1,229 @@
+//! Splits CSV into rows and cells.
+//!
+//! The parser of `csv-core` accepts any input. This module finds the separator, counts lines, and refuses wrong quotation
+//! marks, which would merge rows or end a row early.
+
+use std::io::{self, BufRead, Chain, Cursor, Read};
+
+use csv_core::{ReadFieldResult, ReaderBuilder};
+
+use super::encoding::{is_odd, problem};
+use super::lines::BYTE_ORDER_MARK;
+use crate::values;
+
+/// In the order of preference: where cells are separated otherwise, a comma is ordinary text.
+const SEPARATORS: [u8; 4] = *b"\t;,|";
+
+/// No larger row fits into a record.
+const ROW_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The width of a sheet of Excel.
+const CELLS_MAX: usize = 16_384;
+
+/// The facts about CSV that its user may have given.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CsvOptions {
+    /// By default the first row decides.
+    pub separator: Option<u8>,
+    /// The names of the columns, for a table without a heading.
+    pub columns: Vec<String>,
+    /// The number of lines above the table.
+    pub skip_lines: u32,
+}
+
+/// Parses a separator of cells. Accepts `\t` and `tab`, because a tab is hard to type.
+pub fn cell_separator(text: &str) -> Result<u8, String> {
+    match text.as_bytes() {
+        br"\t" | b"tab" | b"\t" => Ok(b'\t'),
+        [sign] if sign.is_ascii_punctuation() && *sign != b'"' => Ok(*sign),
+        _ => Err(r"expected one punctuation mark, such as ; or |, or \t for a tab".to_owned()),
+    }
+}
+
+/// A row with at least one cell that is not empty.
+#[derive(Debug)]
+pub(crate) struct Row {
+    /// The line in which the row begins, from 1.
+    pub(crate) line: u64,
+    pub(crate) cells: Vec<String>,
+}
+
+/// The error for malformed CSV.
+pub(crate) fn invalid(line: u64, problem: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("line {line}: {problem}"))
+}
+
+/// Counts the line ends of all systems.
+#[derive(Debug, Default)]
+struct LineEnds {
+    count: u64,
+    follows_return: bool,
+}
+
+impl LineEnds {
+    fn add(&mut self, bytes: &[u8]) {
+        for byte in bytes {
+            self.count += u64::from(*byte == b'\r' || (*byte == b'\n' && !self.follows_return));
+            self.follows_return = *byte == b'\r';
+        }
+    }
+
+    const fn current_line(&self) -> u64 {
+        self.count + 1
+    }
+}
+
+/// The rows of UTF-8 text. Reads no further than the end of the row that it returns.
+pub(crate) struct Rows<R> {
+    /// The first row, which was read to find the separator, and the rest.
+    input: Chain<Cursor<Vec<u8>>, R>,
+    parser: Box<csv_core::Reader>,
+    separator: u8,
+    ends: LineEnds,
+    /// The current row as it was written.
+    written: Vec<u8>,
+}
+
+impl<R: BufRead> Rows<R> {
+    pub(crate) fn open(mut input: R, options: &CsvOptions) -> io::Result<Self> {
+        let (mut ends, mut separator) = (LineEnds::default(), options.separator);
+        let first = loop {
+            let is_skipped = ends.count < u64::from(options.skip_lines);
+            let line = read_line(&mut input, !is_skipped)?;
+            match line.trim_ascii_end() {
+                _ if line.is_empty() => break line,
+                // The line with which a file tells Excel its separator.
+                [b's', b'e', b'p', b'=', rest @ ..] if rest.len() <= 1 => {
+                    separator = separator.or(Some(rest.first().copied().unwrap_or(b'\t')));
+                }
+                text if is_skipped || text.is_empty() => {}
+                _ => break line,
+            }
+            ends.add(&line);
+        };
+        let separator = separator.unwrap_or_else(|| guess_separator(&first, options.columns.len()));
+        let parser = Box::new(ReaderBuilder::new().delimiter(separator).build());
+        let input = Cursor::new(first).chain(input);
+        Ok(Self { input, parser, separator, ends, written: Vec::new() })
+    }
+
+    pub(crate) const fn separator(&self) -> char {
+        self.separator as char
+    }
+
+    /// The bytes that were read of the current row.
+    pub(crate) const fn row_bytes(&self) -> usize {
+        self.written.len()
+    }
+
+    /// Skips empty rows. `None` at the end.
+    pub(crate) fn read(&mut self) -> io::Result<Option<Row>> {
+        loop {
+            self.written.clear();
+            if !self.skip(b" \r\n")? {
+                return Ok(None);
+            }
+            // Concatenated files may have a byte-order mark at the start of each.
+            if self.input.fill_buf()?.starts_with(BYTE_ORDER_MARK) {
+                self.input.consume(BYTE_ORDER_MARK.len());
+            }
+            let mut row = Row { line: self.ends.current_line(), cells: Vec::new() };
+            while self.read_cell(&mut row)? {
+                self.skip(b" ")?;
+            }
+            if row.cells.iter().any(|cell| !cell.trim().is_empty()) {
+                return Ok(Some(row));
+            }
+        }
+    }
+
+    /// Skips any number of these bytes. Returns whether other bytes follow.
+    fn skip(&mut self, skipped: &[u8]) -> io::Result<bool> {
+        loop {
+            let input = self.input.fill_buf()?;
+            let count = input.iter().take_while(|byte| skipped.contains(byte)).count();
+            if count == 0 {
+                return Ok(!input.is_empty());
+            }
+            self.ends.add(&input[..count]);
+            self.input.consume(count);
+        }
+    }
+
+    /// Adds a cell to the row. Returns whether the row continues.
+    fn read_cell(&mut self, row: &mut Row) -> io::Result<bool> {
+        let (start, mut cell, mut output) = (self.written.len(), Vec::new(), [0; 256]);
+        let (continues, end_bytes) = loop {
+            let input = self.input.fill_buf()?;
+            let (result, read, parsed) = self.parser.read_field(input, &mut output);
+            self.written.extend_from_slice(&input[..read]);
+            self.ends.add(&input[..read]);
+            self.input.consume(read);
+            cell.extend_from_slice(&output[..parsed]);
+            if self.written.len() > ROW_BYTES_MAX || row.cells.len() == CELLS_MAX {
+                let (size, cells) =
+                    (values::size(ROW_BYTES_MAX as u64), values::grouped(CELLS_MAX));
+                let problem = format!(
+                    "the row has more than {size} or {cells} cells; is a quotation mark missing?"
+                );
+                return Err(invalid(row.line, &problem));
+            }
+            match result {
+                // The last byte is the separator or the line end, unless the input has ended.
+                ReadFieldResult::Field { record_end } => break (!record_end, read.min(1)),
+                ReadFieldResult::End => break (false, 0),
+                ReadFieldResult::InputEmpty | ReadFieldResult::OutputFull => {}
+            }
+        };
+        let written = &self.written[start..self.written.len() - end_bytes];
+        let column = row.cells.len() + 1;
+        let text = checked(written, &cell)
+            .map_err(|problem| invalid(row.line, &format!("column {column} {problem}")))?;
+        row.cells.push(text);
+        Ok(continues)
+    }
+}
+
+/// The text of a cell, with LF as its line end, and without spaces outside of its quotation marks.
+fn checked(written: &[u8], parsed: &[u8]) -> Result<String, String> {
+    if is_odd(parsed) {
+        return Err(format!("is {}", problem(parsed)));
+    }
+    let (written, parsed) = (String::from_utf8_lossy(written), String::from_utf8_lossy(parsed));
+    let Some(quoted) = written.strip_prefix('"') else {
+        return Ok(parsed.trim_end_matches(' ').to_owned());
+    };
+    let inner = quoted.trim_end_matches(' ').strip_suffix('"');
+    if inner.is_none_or(|inner| inner.split("\"\"").any(|part| part.contains('"'))) {
+        return Err("begins with a quotation mark, but does not end with the next one; within a cell, write the mark \
+            twice, as in \"a 3\"\" nail\""
+            .to_owned());
+    }
+    let spaces = quoted.len() - quoted.trim_end_matches(' ').len();
+    Ok(parsed[..parsed.len() - spaces].replace("\r\n", "\n"))
+}
+
+/// Reads up to and including the next CR or LF. Empty at the end of the input.
+fn read_line(input: &mut impl BufRead, has_cells: bool) -> io::Result<Vec<u8>> {
+    let (mut line, mut is_quoted) = (Vec::new(), false);
+    for byte in input.take(ROW_BYTES_MAX as u64).bytes() {
+        let byte = byte?;
+        line.push(byte);
+        // A line break in the first cell would hide all separators.
+        is_quoted ^= has_cells && byte == b'"' && line.starts_with(b"\"");
+        if matches!(byte, b'\r' | b'\n') && !is_quoted {
+            break;
+        }
+    }
+    Ok(line)
+}
+
+/// Prefers a separator that gives the number of `columns`, which is 0 if it is unknown.
+fn guess_separator(first_row: &[u8], columns: usize) -> u8 {
+    let count = |separator: u8| {
+        let unquoted = first_row.split(|byte| *byte == b'"').step_by(2).flatten();
+        unquoted.filter(|byte| **byte == separator).count()
+    };
+    let present = SEPARATORS.into_iter().filter(|separator| count(*separator) > 0);
+    present.min_by_key(|separator| count(*separator) + 1 != columns).unwrap_or(b',')
+}

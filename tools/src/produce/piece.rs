@@ -1,0 +1,50 @@
+//! The chunks in which the reading thread passes lines on.
+
+use thalweg_operations::text::{cleaned, is_odd, lines};
+
+/// Maximum number of bytes of one read.
+pub(super) const READ_BYTES: usize = 128 * 1024;
+
+/// The position of a line in the input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct LinePosition {
+    /// The index of the file on the command line.
+    pub(super) file: usize,
+    /// The line number, from 1.
+    pub(super) line: u64,
+}
+
+/// A chunk of complete lines.
+#[derive(Debug)]
+pub(super) struct Piece {
+    pub(super) bytes: Vec<u8>,
+    pub(super) first: LinePosition,
+    /// The number of input bytes that the chunk was read from.
+    pub(super) read_bytes: u64,
+    /// Whether lines are only split, not cleaned.
+    pub(super) is_exact: bool,
+    /// Signs that the input is meant as other records than those that are made of it.
+    pub(super) warnings: Vec<String>,
+}
+
+impl Piece {
+    pub(super) const fn new(bytes: Vec<u8>, first: LinePosition, is_exact: bool) -> Self {
+        Self { read_bytes: bytes.len() as u64, bytes, first, is_exact, warnings: Vec::new() }
+    }
+
+    /// The lines without their line ends, each with its position.
+    pub(super) fn lines(&self) -> impl Iterator<Item = (LinePosition, &[u8])> {
+        let is_exact = self.is_exact;
+        let lines = lines(&self.bytes).map(move |line| if is_exact { line } else { cleaned(line) });
+        let LinePosition { file, line } = self.first;
+        (line..).map(move |line| LinePosition { file, line }).zip(lines)
+    }
+
+    /// The lines that are not valid UTF-8 text.
+    pub(super) fn odd_lines(&self) -> impl Iterator<Item = (LinePosition, &[u8])> {
+        // Nearly always there are none.
+        let has_any = !self.is_exact && is_odd(&self.bytes);
+        let lines = has_any.then(|| self.lines()).into_iter().flatten();
+        lines.filter(|(_, line)| is_odd(line))
+    }
+}

@@ -1,0 +1,57 @@
+//! Reads CSV, and passes its rows on as lines of JSON.
+
+use std::fs::File;
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
+
+use thalweg_operations::publish::{JsonRow, Shape, Table};
+use thalweg_operations::text::decoded;
+
+use super::piece::{LinePosition, Piece, READ_BYTES};
+
+pub(super) type Text = BufReader<Box<dyn Read + Send>>;
+
+/// Whether the input can be read twice, and never keeps its reader waiting.
+pub(super) fn is_regular(file: &File) -> bool {
+    file.metadata().is_ok_and(|it| it.is_file())
+}
+
+pub(super) fn open(source: Box<dyn Read + Send>, shape: &Shape) -> io::Result<Table<Text>> {
+    Table::open(BufReader::with_capacity(READ_BYTES, decoded(source)?), &shape.csv)
+}
+
+/// Finds a malformed row of a regular file before any row is sent. `source` reads that file, which is rewound afterwards.
+pub(super) fn check(
+    mut file: &File,
+    source: Box<dyn Read + Send>,
+    shape: &Shape,
+) -> io::Result<()> {
+    let start = file.stream_position()?;
+    let mut table = open(source, shape)?;
+    while let Some(JsonRow { line, json }) = table.read()? {
+        shape
+            .draft(&json)
+            .map_err(|problem| io::Error::other(format!("line {line}: {problem}")))?;
+    }
+    file.seek(SeekFrom::Start(start)).map(drop)
+}
+
+/// Adds rows to an empty chunk until it has `bytes_min` bytes. Returns whether more rows may follow. After an error, the chunk
+/// has the rows before it.
+pub(super) fn fill(
+    piece: &mut Piece,
+    table: &mut Table<Text>,
+    bytes_min: usize,
+) -> io::Result<bool> {
+    let mut last_line = None;
+    while piece.bytes.len() < bytes_min {
+        let Some(JsonRow { line, json }) = table.read()? else { return Ok(false) };
+        match last_line.replace(line) {
+            None => piece.first = LinePosition { line, ..piece.first },
+            // Empty lines keep the numbers of the file, in which a row may have several lines.
+            Some(last) => piece.bytes.extend((last..line).map(|_| b'\n')),
+        }
+        piece.bytes.extend(json);
+        piece.read_bytes += table.row_bytes() as u64;
+    }
+    Ok(true)
+}
