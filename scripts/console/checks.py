@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from browser import FOREIGN_HOST
+from cluster import BROKER_OPTIONS, Server
 from scene import Scene, expect
 from tasks import find_a_record_and_its_readers, see_that_the_cluster_is_healthy
 
@@ -96,6 +97,71 @@ def live_tail_shows_new_records(scene: Scene) -> None:
     scene.browser.see("#records-status[data-state=live]")
     scene.cluster.run("produce", "orders", stdin=MARKUP.encode())
     scene.browser.see("#records tbody tr:first-child .value", MARKUP)
+
+
+def live_tail_continues_after_a_restart(scene: Scene) -> None:
+    browser, cluster = scene.browser, scene.cluster
+
+    def start(listen: str, http: str) -> Server:
+        addresses = ("--listen", listen, "--http", http)
+        settings = ("--set", "storage.free_bytes_min=1MiB", "--set", "create_topics=news:1")
+        return cluster.start("single", "serve", "--data-dir", "single", *addresses, *settings)
+
+    broker = start("127.0.0.1:0", "127.0.0.1:0")
+    address = broker.ready["listen"][0]
+    browser.open(f"{broker.ready['console']}topics/news")
+    browser.press("t")
+    browser.see("#records-status", "Live")
+    broker.process.kill()
+    broker.process.wait()
+    browser.see("#records-status", "Reconnecting")
+    start(address, broker.ready["http"])
+    cluster.run("produce", "news", "--broker", address, stdin=b"back")
+    browser.see("#records tbody tr:first-child .value", "back")
+    browser.open("about:blank")
+    # The browser has reported each failed request.
+    browser.problems[:] = [it for it in browser.problems if not it.startswith("network")]
+
+
+def copy_keeps_its_partition_and_asks_about_a_schema(scene: Scene) -> None:
+    browser, cluster = scene.browser, scene.cluster
+
+    def partition() -> object:
+        return browser.evaluate("() => document.querySelector('#publish-partition').value")
+
+    cluster.run("topic", "create", "framed", "--partitions", "3")
+    record = json.dumps({"key": "a", "value": "", "value_base64": "AAAAAAcCYQ=="}).encode()
+    cluster.run("produce", "framed", "--format", "json", "--partition", "2", stdin=record)
+    scene.open("/topics/framed/publish?copy=2/0")
+    browser.fill("#publish-key", "b")
+    expect("the partition for another key", partition(), "")
+    browser.fill("#publish-key", "a")
+    expect("the partition for the same key", partition(), "2")
+    browser.fill("#publish-value", "e30=")
+    with scene.refused(409), browser.loading():
+        browser.click("#publish-submit")
+    browser.click("#publish-without-schema")
+    with browser.loading():
+        browser.click("#publish-submit")
+    expect("the page", browser.path(), "/topics/framed/2/1")
+
+
+def listed_origin_follows_a_topic(scene: Scene) -> None:
+    follow = """async base => {
+        const url = `${base}v1/topics/news/records`;
+        const headers = { "Content-Type": "application/json" };
+        await fetch(url, { method: "POST", headers, body: "7" });
+        const events = new EventSource(url);
+        const event = await new Promise(done => { events.onmessage = events.onerror = done; });
+        events.close();
+        return JSON.parse(event.data).value;
+    }"""
+    with foreign_page() as url:
+        settings = ("--set", f"http_origins={url.rstrip('/')}", "--set", "create_topics=news:1")
+        options = ("--data-dir", "shared", *BROKER_OPTIONS, *settings)
+        base = scene.cluster.start("shared", "serve", *options).ready["console"]
+        scene.browser.open(url)
+        expect("the record that the page has read", scene.browser.evaluate(follow, base), "7")
 
 
 def create_and_delete_a_topic(scene: Scene) -> None:

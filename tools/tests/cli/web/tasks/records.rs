@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use thalweg_harness::Broker;
 
-use super::html::{attributes, element, input, text};
+use super::html::{attributes, element, element_with, input, text};
 use super::{Http, line, publish_numbers, run_shown, started};
 
 const MARKUP: &str = "</textarea><img src=x onerror='a'>\"&";
@@ -77,6 +77,47 @@ fn form_and_its_command_publish_the_same_record() {
     let copy = http.get("/topics/events/publish?copy=0/8").good().text();
     assert_eq!([input(&copy, "key"), text(&copy, "publish-value")], ["/w==", "\nAA0K"]);
     assert!(copy.contains("value=\"base64\" selected"), "{copy}");
+}
+
+#[test]
+fn copy_keeps_its_partition_and_its_readable_parts() {
+    let (_folder, broker, http) = started();
+    line(&broker, "topic alter events --partitions 3").good();
+    let record = br#"{"key":"order-17","value":"","value_base64":"/w==","headers":[["h","text"]]}"#;
+    broker.run_with(&["produce", "events", "--format", "json", "--partition", "2"], record).good();
+    let copy = http.get("/topics/events/publish?copy=2/0").good().text();
+    assert_eq!([input(&copy, "key"), input(&copy, "partition")], ["order-17", "2"]);
+    assert!(copy.contains("h=text") && text(&copy, "publish-value") == "\n/w==", "{copy}");
+    run_shown(&broker, element_with(&copy, " class=\"equivalent\"")).good();
+    let fields = [
+        ("key", "order-17"),
+        ("key_encoding", "text"),
+        ("value", "/w=="),
+        ("encoding", "base64"),
+        ("headers", "h=text"),
+        ("headers_encoding", "text"),
+        ("partition", "2"),
+    ];
+    assert_eq!(
+        http.form("/topics/events/publish", &fields).header("location"),
+        Some("/topics/events/2/2")
+    );
+    let stored = stored(&broker);
+    assert_eq!(stored[1..], [stored[0].clone(), stored[0].clone()]);
+}
+
+#[test]
+fn form_asks_before_it_publishes_without_a_schema() {
+    let (_folder, broker, http) = started();
+    let publish = |fields: &[(&str, &str)]| http.form("/topics/events/publish", fields);
+    let framed = [("key", "AAAAAAgCaw=="), ("value", "AAAAAAcCYQ=="), ("encoding", "base64")];
+    assert_eq!([publish(&framed).status, publish(&framed).status], [303, 303]);
+    publish(&[("value", "{}")])
+        .failed(409, &["values of topic events have a schema (id 7)", "without_schema"]);
+    publish(&[("key", "k"), ("tombstone", "on")])
+        .failed(409, &["keys of topic events have a schema (id 8)"]);
+    assert_eq!(broker.records("events"), 2);
+    assert_eq!(publish(&[("value", "{}"), ("without_schema", "on")]).status, 303);
 }
 
 #[test]

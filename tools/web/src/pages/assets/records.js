@@ -4,6 +4,7 @@
 
 const LIVE_ROWS_MAX = 500;
 const TYPING_PAUSE_MS = 150;
+const RECONNECT_PAUSE_MS = 2000;
 
 /**
  * An element that the server always renders.
@@ -167,12 +168,17 @@ class RecordTable {
   /** @param {string} url @param {RequestInit} options @param {(rows: Element[]) => void} addRows */
   async #read(url, options, addRows) {
     const { signal } = this.#stream;
+    // The broker may return. Only a refusal ends the live tail.
+    let reconnects = this.#isLive;
     try {
       const headers = { Accept: "application/json" };
       const response = await fetch(url, { ...options, headers, signal });
+      if (response.status >= 400 && response.status < 500) reconnects = false;
+      if (response.status >= 500 && reconnects) throw new Error(`the status is ${response.status}`);
       if (!response.ok) throw new Error((await response.json()).message);
       for await (const update of jsonLines(response)) {
         signal.throwIfAborted();
+        if (reconnects && update.state === "failed") throw new Error(fragment(update.status).textContent ?? "");
         addRows([...fragment(update.rows).children]);
         this.#show(update.state, fragment(update.status));
       }
@@ -181,7 +187,10 @@ class RecordTable {
       }
     } catch (error) {
       const cause = error instanceof Error ? error.message : error;
-      if (!signal.aborted) this.#end("failed", `Failed: ${cause}`);
+      if (signal.aborted) return;
+      if (!reconnects) return this.#end("failed", `Failed: ${cause}`);
+      this.#show("live", `Reconnecting: ${cause}`);
+      setTimeout(() => signal.aborted || this.#follow(), RECONNECT_PAUSE_MS);
     }
   }
 }
@@ -207,6 +216,21 @@ function followCommand(form) {
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) form.requestSubmit();
   });
 }
+
+/** Offers a copy's partition only for its key: another key belongs elsewhere. @param {HTMLInputElement} partition */
+function tiePartitionToKey(partition) {
+  const key = child(document, "#publish-key", HTMLInputElement);
+  let isChosen = !new URLSearchParams(location.search).has("copy");
+  partition.addEventListener("input", () => {
+    isChosen = true;
+  });
+  key.addEventListener("input", () => {
+    if (!isChosen) partition.value = key.value === key.defaultValue ? partition.defaultValue : "";
+  });
+}
+
+const partition = document.querySelector("#publish-partition");
+if (partition instanceof HTMLInputElement) tiePartitionToKey(partition);
 
 for (const form of document.forms) {
   if (form.dataset.command) followCommand(form);

@@ -1,14 +1,14 @@
 //! A record as the fields of a form, and back.
 //!
-//! Browsers change carriage returns and NUL in a field, and cannot hold bytes that are not UTF-8. Such a record is edited
-//! in Base64.
+//! Browsers change carriage returns and NUL in a field, and cannot hold bytes that are not UTF-8. Such a key or value is
+//! edited in Base64.
 
 use std::borrow::Cow;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use thalweg_client::ConsumedRecord;
 use thalweg_operations::publish::Draft;
 use thalweg_operations::read::Encoding;
@@ -27,38 +27,71 @@ pub(super) struct Fields {
     /// Lines of `NAME=VALUE`, or of `NAME` for a header without a value.
     pub(super) headers: String,
     pub(super) partition: String,
-    /// Applies to the key, the value and the values of headers.
+    /// Of the value, and of the parts that have no encoding of their own.
     pub(super) encoding: Encoding,
+    key_encoding: Option<Encoding>,
+    /// Of the values of headers.
+    headers_encoding: Option<Encoding>,
+    /// The user's answer to the warning that the topic's records have a schema.
+    pub(super) without_schema: bool,
+}
+
+/// Text if a field keeps all of these parts unchanged. It keeps only the control characters in `controls`.
+fn encoding_for<'a>(parts: impl IntoIterator<Item = &'a [u8]>, controls: &str) -> Encoding {
+    let is_kept = |char: char| !char.is_control() || controls.contains(char);
+    let is_text = |bytes| str::from_utf8(bytes).is_ok_and(|text| text.chars().all(is_kept));
+    if parts.into_iter().all(is_text) { Encoding::Text } else { Encoding::Base64 }
+}
+
+fn encode(bytes: &[u8], encoding: Encoding) -> String {
+    match encoding {
+        Encoding::Text => String::from_utf8_lossy(bytes).into_owned(),
+        Encoding::Base64 => STANDARD.encode(bytes),
+    }
+}
+
+fn decode(label: &str, text: &str, encoding: Encoding) -> Result<Cow<'static, [u8]>, HttpError> {
+    if encoding == Encoding::Text {
+        return Ok(text.as_bytes().to_vec().into());
+    }
+    let invalid = |error| HttpError::invalid(format!("the {label} is not Base64: {error}"));
+    STANDARD.decode(digits(text)).map(Cow::Owned).map_err(invalid)
+}
+
+/// Base64 without the line breaks that programs put into it.
+fn digits(base64: &str) -> String {
+    base64.split_whitespace().collect()
 }
 
 impl Fields {
+    /// Names the record's partition, because its producer may assign keys in another way than this form would.
     pub(super) fn of(record: &ConsumedRecord) -> Self {
-        let is_text = |bytes: &[u8], controls: &str| {
-            let is_kept = |char: char| !char.is_control() || controls.contains(char);
-            str::from_utf8(bytes).is_ok_and(|text| text.chars().all(is_kept))
-        };
-        let is_text = record.key.as_deref().is_none_or(|key| is_text(key, ""))
-            && record.value.as_deref().is_none_or(|value| is_text(value, "\n\t"))
-            && record.headers.iter().filter_map(|it| it.value).all(|value| is_text(value, ""));
-        let encode = |bytes: &[u8]| {
-            if is_text {
-                String::from_utf8_lossy(bytes).into_owned()
-            } else {
-                STANDARD.encode(bytes)
-            }
-        };
+        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let (key_encoding, encoding) = (encoding_for(key, ""), encoding_for(value, "\n\t"));
+        let headers_encoding = encoding_for(record.headers.iter().filter_map(|it| it.value), "");
         let headers = record.headers.iter().map(|header| match header.value {
-            Some(value) => format!("{}={}", header.key_text(), encode(value)),
+            Some(value) => format!("{}={}", header.key_text(), encode(value, headers_encoding)),
             None => header.key_text().into_owned(),
         });
         Self {
-            key: record.key.as_deref().map(encode).unwrap_or_default(),
-            value: record.value.as_deref().map(encode).unwrap_or_default(),
-            tombstone: record.value.is_none(),
+            key: encode(key.unwrap_or_default(), key_encoding),
+            value: encode(value.unwrap_or_default(), encoding),
+            tombstone: value.is_none(),
             headers: headers.collect::<Vec<_>>().join("\n"),
-            partition: String::new(),
-            encoding: if is_text { Encoding::Text } else { Encoding::Base64 },
+            partition: record.partition.to_string(),
+            encoding,
+            key_encoding: Some(key_encoding),
+            headers_encoding: Some(headers_encoding),
+            without_schema: false,
         }
+    }
+
+    pub(super) fn key_encoding(&self) -> Encoding {
+        self.key_encoding.unwrap_or(self.encoding)
+    }
+
+    pub(super) fn headers_encoding(&self) -> Encoding {
+        self.headers_encoding.unwrap_or(self.encoding)
     }
 
     /// False for an empty key, and for names of headers that a line cannot hold.
@@ -73,22 +106,14 @@ impl Fields {
     }
 
     pub(super) fn draft(&self) -> Result<Draft<'_>, HttpError> {
-        let decode = |label: &str, text: &str| -> Result<Cow<'static, [u8]>, HttpError> {
-            if self.encoding == Encoding::Text {
-                return Ok(text.as_bytes().to_vec().into());
-            }
-            let digits: String = text.split_whitespace().collect();
-            let invalid = |error| HttpError::invalid(format!("the {label} is not Base64: {error}"));
-            STANDARD.decode(digits).map(Cow::Owned).map_err(invalid)
-        };
         let mut headers = Vec::new();
         for (name, value) in self.header_pairs() {
-            headers
-                .push((name.into(), value.map(|it| decode("value of a header", it)).transpose()?));
+            let value = value.map(|it| decode("value of a header", it, self.headers_encoding()));
+            headers.push((name.into(), value.transpose()?));
         }
         Ok(Draft {
-            key: self.key().map(|key| decode("key", key)).transpose()?,
-            value: self.value().map(|value| decode("value", &value)).transpose()?,
+            key: self.key().map(|key| decode("key", key, self.key_encoding())).transpose()?,
+            value: self.value().map(|value| decode("value", &value, self.encoding)).transpose()?,
             timestamp: None,
             headers,
         })
@@ -97,7 +122,8 @@ impl Fields {
     pub(super) fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
         let command =
             CommandLine::new("produce", topic).option("--partition", self.partition.trim());
-        let is_plain = self.encoding == Encoding::Text
+        let is_plain = [self.key_encoding(), self.encoding, self.headers_encoding()]
+            == [Encoding::Text; 3]
             && self.header_pairs().all(|(name, value)| value.is_some() && name == name.trim());
         let is_line =
             |value: &String| !value.trim().is_empty() && !value.contains(char::is_control);
@@ -106,12 +132,29 @@ impl Fields {
             return form::lines(&self.headers)
                 .fold(command, |it, line| it.option("--header", line));
         }
-        let headers: Vec<_> = self.header_pairs().collect();
-        let mut line = json!({ "key": self.key(), "value": self.value(), "headers": headers });
-        if self.encoding == Encoding::Base64 {
-            line["encoding"] = "base64".into();
+        command.flag("--format json").input(&self.json().to_string())
+    }
+
+    /// The record for `produce --format json`, which needs the field `value` even beside `value_base64`.
+    fn json(&self) -> Value {
+        let mut record = json!({ "value": null });
+        match self.key_encoding() {
+            Encoding::Text => record["key"] = json!(self.key()),
+            Encoding::Base64 => record["key_base64"] = json!(self.key().map(digits)),
         }
-        command.flag("--format json").input(&line.to_string())
+        match self.encoding {
+            Encoding::Text => record["value"] = json!(self.value()),
+            Encoding::Base64 => record["value_base64"] = json!(self.value().as_deref().map(digits)),
+        }
+        let headers = self.header_pairs();
+        match self.headers_encoding() {
+            Encoding::Text => record["headers"] = headers.map(|header| json!(header)).collect(),
+            Encoding::Base64 => {
+                record["headers_base64"] =
+                    headers.map(|(name, value)| json!([name, value.map(digits)])).collect();
+            }
+        }
+        record
     }
 
     fn key(&self) -> Option<&str> {

@@ -1,10 +1,11 @@
 //! The page `/topics/T/publish`: publishes one record, and leads to its page.
 
+use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{Delivered, Isolation};
-use thalweg_operations::publish::Publisher;
+use thalweg_operations::publish::{Publisher, missing_schema};
 use thalweg_operations::read::{self, Encoding};
 
 use super::draft::Fields;
@@ -15,6 +16,9 @@ use crate::pages::form;
 use crate::pages::ui::{self, Icon, Page, Section, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
+
+/// The name of the refusal that the user can override.
+const NEEDS_SCHEMA: &str = "needs_schema";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -72,21 +76,53 @@ async fn publish(
     Path(topic): Path<String>,
     Form(fields): Form<Fields>,
 ) -> Response {
-    match send(&caller, &topic, &fields).await {
+    match send(&viewer, &caller, &topic, &fields).await {
         Ok(Delivered { partition, offset, .. }) => {
             Redirect::to(&links::record(&topic, partition.get(), offset.get())).into_response()
         }
         Err(error) => {
-            let error = Some(&error);
-            form::with_status(page(&viewer, &topic, &fields, &form::error(error)), error)
+            let notice = html! {
+                (form::error(Some(&error)))
+                @if error.error == NEEDS_SCHEMA || fields.without_schema {
+                    label.check {
+                        input #publish-without-schema type="checkbox" name="without_schema" checked[fields.without_schema];
+                        "Publish it without a schema"
+                    }
+                }
+            };
+            form::with_status(page(&viewer, &topic, &fields, &notice), Some(&error))
         }
     }
 }
 
-async fn send(caller: &Caller, topic: &str, fields: &Fields) -> Result<Delivered, HttpError> {
+async fn send(
+    viewer: &Viewer,
+    caller: &Caller,
+    topic: &str,
+    fields: &Fields,
+) -> Result<Delivered, HttpError> {
     let (partition, draft) = (form::partition(&fields.partition)?, fields.draft()?);
+    if !fields.without_schema
+        && let Some(warning) =
+            missing_schema(caller.client(), &viewer.web.read_request(topic), &draft).await
+    {
+        let message = format!("nothing was published: {warning}");
+        return Err(HttpError::new(StatusCode::CONFLICT, NEEDS_SCHEMA, message));
+    }
     let publisher = caller.cached::<Publisher>();
     Ok(publisher.publish_one(caller.client(), topic, partition, &draft).await?)
+}
+
+fn encoding_field(label: &str, name: &str, encoding: Encoding) -> Markup {
+    html! {
+        label.field {
+            span { (label) }
+            select name=(name) {
+                option value="text" { "Text" }
+                option value="base64" selected[encoding == Encoding::Base64] { "Base64" }
+            }
+        }
+    }
 }
 
 fn page(viewer: &Viewer, topic: &str, fields: &Fields, notice: &Markup) -> Response {
@@ -115,17 +151,14 @@ fn page(viewer: &Viewer, topic: &str, fields: &Fields, notice: &Markup) -> Respo
                 }
             }
             div.fields {
-                label.field {
-                    span { "Partition" }
-                    input name="partition" type="number" min="0" value=(fields.partition) placeholder="chosen by key";
-                }
-                label.field {
-                    span { "Key and values are" }
-                    select name="encoding" {
-                        option value="text" { "Text" }
-                        option value="base64" selected[fields.encoding == Encoding::Base64] { "Base64" }
-                    }
-                }
+                (encoding_field("The key is", "key_encoding", fields.key_encoding()))
+                (encoding_field("The value is", "encoding", fields.encoding))
+                (encoding_field("Values of headers are", "headers_encoding", fields.headers_encoding()))
+            }
+            label.field {
+                span { "Partition" }
+                input #publish-partition name="partition" type="number" min="0" value=(fields.partition) placeholder="chosen by key";
+                small { "A record replaces or deletes a key only in the same partition. A copy keeps its partition until you change its key." }
             }
             div.buttons {
                 button #publish-submit .primary disabled[!viewer.may_change] { (ui::icon(Icon::Send)) "Publish" }
