@@ -64,7 +64,8 @@ impl DecodingFilter {
             .decoder
             .record(key.filter(|_| filter.decodes_key), value.filter(|_| filter.tests_values()));
         let decoded = decoded.await;
-        let key = judge(decoded.key, filter.matches_key(key), |json| matches_key(filter, json));
+        let is_same_key = filter.matches_key(key);
+        let key = judge(decoded.key, is_same_key, |json| is_same_key || matches_key(filter, json));
         let value = judge(decoded.value, filter.matches_value(value), |json| {
             filter.matches_value(Some(json.as_bytes()))
         });
@@ -84,11 +85,13 @@ fn judge(
     bytes_match: bool,
     test: impl FnOnce(&str) -> bool,
 ) -> Result<bool, DecodeError> {
-    match decoded.map(|decoded| decoded.json) {
-        Some(Ok(json)) => Ok(test(&json)),
+    let Some(Decoded { json, annotations, .. }) = decoded else { return Ok(bytes_match) };
+    match json {
+        // The JSON of a raw field may be Base64, which hides its text.
+        Ok(json) => Ok(test(&json) || (bytes_match && !annotations.raw_fields.is_empty())),
         // The bytes may only look as if they had a schema.
-        Some(Err(error)) if !bytes_match => Err(error),
-        _ => Ok(bytes_match),
+        Err(_) if bytes_match => Ok(true),
+        Err(error) => Err(error),
     }
 }
 

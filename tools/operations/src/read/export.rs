@@ -4,7 +4,6 @@
 //! apostrophe in front. So CSV is for people; only JSON keeps every byte.
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
 use std::io::{self, Write};
 
 use thalweg_client::ConsumedRecord;
@@ -12,7 +11,7 @@ use thalweg_protocol::filter::is_number;
 use thalweg_schemas::DecodedRecord;
 
 use super::column::Columns;
-use crate::timestamp;
+use crate::{binary, timestamp};
 
 /// Without this mark, Excel reads UTF-8 in a local code page.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -76,19 +75,10 @@ impl CsvRows {
     }
 }
 
-/// The bytes if they are text, and otherwise their hexadecimal digits.
+/// Text as it is, and binary data as a number or in hex.
 fn text(bytes: Option<&[u8]>) -> Cow<'_, str> {
     let bytes = bytes.unwrap_or_default();
-    match str::from_utf8(bytes) {
-        Ok(text) if !text.contains('\0') => text.into(),
-        _ => {
-            let mut hex = "0x".to_owned();
-            for byte in bytes {
-                _ = write!(hex, "{byte:02x}");
-            }
-            hex.into()
-        }
-    }
+    binary::text(bytes).map_or_else(|| binary::readable(bytes).into(), Cow::from)
 }
 
 fn guarded(cell: &str) -> Cow<'_, str> {

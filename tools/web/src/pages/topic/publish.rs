@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{Delivered, Isolation};
 use thalweg_operations::publish::{Publisher, missing_schema};
-use thalweg_operations::read::{self, Encoding};
+use thalweg_operations::read::{self, Encoding, Place};
 
 use super::draft::Fields;
 use crate::caller::Caller;
@@ -40,7 +40,7 @@ async fn edit(
     Path(topic): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
-    let Some((partition, offset)) = form::optional("copy", &query.copy, place)? else {
+    let Some(Place { partition, offset }) = form::optional("copy", &query.copy, str::parse)? else {
         viewer.client.admin().describe_topic(&topic).await?;
         return Ok(page(&viewer, &topic, &Fields::default(), &html! {}));
     };
@@ -55,11 +55,6 @@ async fn edit(
         }
     };
     Ok(page(&viewer, &topic, &fields, &notice))
-}
-
-fn place(text: &str) -> Result<(i32, i64), &'static str> {
-    let numbers = text.split_once('/').and_then(|it| it.0.parse().ok().zip(it.1.parse().ok()));
-    numbers.ok_or("expected a partition and an offset, such as 0/4711")
 }
 
 async fn command(
