@@ -25,6 +25,7 @@ use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex
 pub use access::{AlteredAccess, BrokerSecurity};
 pub use backup::{BatchPosition, StoredBatches};
 pub use cluster::{LeaderChoice, OfflineReplica};
+pub use group_lag::StableEnd;
 pub use groups::{GroupListing, PlannedReset, ResetTo};
 pub use membership::VoterChoice;
 pub use moves::{AlterCluster, PartitionMove};

@@ -114,8 +114,8 @@ pub use thalweg_protocol::{
 pub use admin::{
     Admin, AlterCluster, AlterTopic, AlteredAccess, BatchPosition, BrokerClock, BrokerSecurity,
     ClusterSurvey, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset,
-    NewTopic, OfflineReplica, PartitionMove, PlannedReset, ResetTo, StoredBatches, TopicListing,
-    TransactionListing, VoterChoice,
+    NewTopic, OfflineReplica, PartitionMove, PlannedReset, ResetTo, StableEnd, StoredBatches,
+    TopicListing, TransactionListing, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;

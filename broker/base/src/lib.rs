@@ -1,6 +1,6 @@
 //! The basics that all parts of a broker share: clocks, CPU time of processes, readiness, supervised tasks, parallel and
 //! blocking work, and sizes and times as text. Above these lie the settings ([`config`]), [`metrics`] and sockets
-//! ([`transport`]).
+//! ([`transport`]). [`GroupPosition`] is here because the metrics and the tools share it.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
@@ -9,6 +9,7 @@
 mod blocking;
 mod clock;
 pub mod config;
+mod group_position;
 pub mod metrics;
 mod operations;
 mod parallel;
@@ -22,6 +23,7 @@ mod units;
 
 pub use blocking::run_blocking;
 pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
+pub use group_position::GroupPosition;
 pub use operations::{Operation, Operations};
 pub use parallel::parallel_for_each;
 pub use pauses::Pauses;

@@ -1,49 +1,43 @@
 //! The lag of groups, in records and in time, which is the age of the next record to read.
 //!
 //! Computed outside the data path, on request and periodically for the metrics. For each partition with a lag, reads one
-//! batch, and not again until the group commits another offset. For the metrics, other brokers are asked for the ends of logs
-//! of which this broker has no in-sync replica.
+//! batch, and not again until the group commits another offset. Other brokers are asked about the logs of which this broker
+//! has no in-sync replica.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+mod elsewhere;
+mod record_time;
+
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use thalweg_protocol::batch::BatchReader;
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use futures_util::{StreamExt, stream};
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
-use super::log_ends::{AskLogEnds, LogEnds};
-use crate::base::Clock;
+use self::elsewhere::{Elsewhere, Ends, FOR_FINDINGS, FOR_LAG, READS_AT_ONCE};
+use super::log_ends::{AskLogEnds, LogEnd};
+use crate::base::{Clock, GroupPosition};
 use crate::cluster::MetadataHandle;
 use crate::metrics::{GroupSeries, GroupShown, LagShown};
 use crate::partition::{Partition, Table};
 use thalweg_foundation::MutexExt;
 use thalweg_groups::{DescribedGroup, GroupFigures, GroupState};
 
-/// The number of bytes read from a partition at a time.
-const READ_BYTES: usize = 64 * 1024;
+/// The time for which the description of a group waits for other brokers. Later ages stay unknown.
+const DESCRIPTION_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// The maximum number of reads to find the next record, because compaction may have emptied batches.
-const READS_MAX: usize = 16;
-
-/// The lag of a group in one partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct PartitionLag {
-    log_start: Offset,
-    high_watermark: Offset,
-    records: i64,
-    /// -1 if unknown.
-    ms: i64,
-}
+/// The time for the records that one round reads from other brokers. The next round continues with the others.
+const READING_MAX: Duration = Duration::from_secs(2);
 
 /// Computes the lag of groups. Cheap to clone; clones share their state.
 #[derive(Clone, Debug)]
 pub(super) struct Lag {
     table: Arc<Table>,
     metadata: MetadataHandle,
-    leaders: Arc<dyn AskLogEnds>,
+    elsewhere: Arc<Elsewhere>,
     clock: Arc<dyn Clock>,
     data: Handle,
     permits: Arc<Semaphore>,
@@ -60,7 +54,8 @@ impl Lag {
         data: Handle,
     ) -> Self {
         let permits = Arc::new(Semaphore::new(2));
-        Self { table, metadata, leaders, clock, data, permits, times: Arc::default() }
+        let elsewhere = Arc::new(Elsewhere::new(table.me(), metadata.clone(), leaders));
+        Self { table, metadata, elsewhere, clock, data, permits, times: Arc::default() }
     }
 
     /// Runs `look` on a blocking thread, because it may wait for the disk.
@@ -79,18 +74,26 @@ impl Lag {
 
     /// Adds the lag of each partition to the description of a group.
     pub(super) async fn of_group(&self, group: DescribedGroup) -> DescribedGroup {
+        let offsets = group.offsets.iter().map(|it| (it.partition, it.committed.offset)).collect();
+        let asked = timeout(DESCRIPTION_WAIT_MAX, self.ask_elsewhere(offsets, FOR_LAG));
+        let ends = asked.await.unwrap_or_default();
         let kept = group.clone();
         let filled = self.away(move |this| {
             let mut group = group;
             let wall = this.clock.wall();
             for offset in &mut group.offsets {
+                let at = offset.partition;
+                let is_led = this.led(at).is_some();
+                let Some(position) = this.position(at, offset.committed.offset, &ends) else {
+                    continue;
+                };
+                offset.lag_ms = this.age_ms(at, &position, wall).unwrap_or(-1);
                 // For other partitions, the client asks their leaders.
-                let Some(partition) = this.led(offset.partition) else { continue };
-                let behind = this.behind(&partition, offset.committed.offset, wall);
-                offset.log_start = behind.log_start;
-                offset.high_watermark = behind.high_watermark;
-                offset.lag_records = behind.records;
-                offset.lag_ms = behind.ms;
+                if is_led {
+                    offset.log_start = position.log_start;
+                    offset.high_watermark = position.high_watermark;
+                    offset.lag_records = position.lag_records;
+                }
             }
             group
         });
@@ -118,56 +121,75 @@ impl Lag {
         self.led(at).or_else(|| self.followed(at))
     }
 
-    /// The ends of the logs that these groups read and that have no suitable replica on this broker. If a leader does not
-    /// answer, its logs are missing.
-    async fn ends_elsewhere(&self, groups: &[GroupFigures]) -> HashMap<TopicPartition, LogEnds> {
-        let image = self.metadata.image();
-        let mut by_leader: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
-        for (at, _) in groups.iter().flat_map(|group| &group.offsets) {
-            if let Some(entry) = image.partition(*at)
-                && entry.leader != BrokerId::NONE
-                && entry.leader != self.table.me()
-                && self.held(*at).is_none()
+    /// Returns the `wanted` ends of the logs that have no suitable replica on this broker, and stores the times of the
+    /// records at these committed offsets.
+    async fn ask_elsewhere(
+        &self,
+        mut offsets: Vec<(TopicPartition, Offset)>,
+        wanted: &[LogEnd],
+    ) -> Ends {
+        offsets.retain(|(at, _)| self.held(*at).is_none());
+        let partitions: Vec<_> = offsets.iter().map(|(at, _)| *at).collect();
+        let ends = self.elsewhere.ends(&partitions, wanted).await;
+        let mut unread = BTreeSet::new();
+        for (at, committed) in offsets {
+            if let Some(position) = ends.position(at, committed)
+                && position.lag_records > 0
+                && self.known_time(at, position.next_offset()).is_none()
             {
-                by_leader.entry(entry.leader).or_default().insert(*at);
+                unread.insert((at, position.next_offset()));
             }
         }
-        let asked = by_leader.into_iter().map(|(leader, partitions)| async move {
-            let ends = self.leaders.log_ends(leader, partitions.into_iter().collect()).await;
-            ends.unwrap_or_else(|error| {
-                tracing::debug!(%leader, %error, "the lag of groups there is not known");
-                Vec::new()
-            })
+        let read = stream::iter(unread).for_each_concurrent(READS_AT_ONCE, |key| async move {
+            if let Some(time) = self.elsewhere.record_time(key.0, key.1).await {
+                self.times.locked().insert(key, time);
+            }
         });
-        join_all(asked).await.into_iter().flatten().collect()
+        let _ = timeout(READING_MAX, read).await;
+        ends
     }
 
-    fn behind(&self, partition: &Partition, committed: Offset, wall: TimestampMs) -> PartitionLag {
-        let (log_start, high_watermark) =
-            (partition.reader().log_start(), partition.high_watermark());
-        // Deleted records do not count. Without a committed offset, all others do.
-        let next = committed.max(log_start);
-        // No consumer commits beyond the last record that it gets, so trailing markers and aborted records do not count.
-        // Finding them reads the log, which a group at the high watermark does not need.
-        let end = if next < high_watermark { partition.records_end() } else { high_watermark };
-        let records = end.since(next).max(0);
-        let ms = if records == 0 {
-            0
-        } else {
-            self.time_of(partition, next).map_or(-1, |time| wall.since(time).max(0))
-        };
-        PartitionLag { log_start, high_watermark, records, ms }
-    }
-
-    fn time_of(&self, partition: &Partition, offset: Offset) -> Option<TimestampMs> {
-        let key = (partition.at(), offset);
-        let times = || self.times.locked();
-        if let Some(time) = times().get(&key) {
-            return Some(*time);
+    /// `None` if the lag is not known. May wait for the disk.
+    fn position(
+        &self,
+        at: TopicPartition,
+        committed: Offset,
+        elsewhere: &Ends,
+    ) -> Option<GroupPosition> {
+        if let Some(partition) = self.led(at) {
+            return Some(position_in(&partition, committed));
         }
-        let time = next_time(partition, offset)?;
-        times().insert(key, time);
-        Some(time)
+        let Some(partition) = self.followed(at) else { return elsewhere.position(at, committed) };
+        let mut position = position_in(&partition, committed);
+        // A follower learns of the high watermark later than a consumer, which is not beyond the end then.
+        if position.is_beyond_end() {
+            position.high_watermark = partition.reader().log_end();
+        }
+        Some(position)
+    }
+
+    /// The age of the next record to read, if it is known. May wait for the disk.
+    fn age_ms(
+        &self,
+        at: TopicPartition,
+        position: &GroupPosition,
+        wall: TimestampMs,
+    ) -> Option<i64> {
+        if position.lag_records == 0 {
+            return Some(0);
+        }
+        let next = position.next_offset();
+        let time = self.known_time(at, next).or_else(|| {
+            let partition = self.held(at)?;
+            let time = record_time::read_here(&partition, next)?;
+            self.times.locked().insert((at, next), time);
+            Some(time)
+        })?;
+        (time != TimestampMs::NONE).then(|| wall.since(time).max(0))
+    }
+
+    fn known_time(&self, at: TopicPartition, offset: Offset) -> Option<TimestampMs> {
+        self.times.locked().get(&(at, offset)).copied()
     }
 
     /// Updates the metrics of groups. `is_whole`: whether `figures` has all groups that are led here.
@@ -177,14 +199,15 @@ impl Lag {
         is_whole: bool,
         series: Arc<GroupSeries>,
     ) {
-        let elsewhere = self.ends_elsewhere(&figures).await;
+        let offsets = figures.iter().flat_map(|group| &group.offsets).copied().collect();
+        let elsewhere = self.ask_elsewhere(offsets, FOR_FINDINGS).await;
         self.away(move |this| this.show_all(&figures, &elsewhere, is_whole, &series)).await;
     }
 
     fn show_all(
         &self,
         groups: &[GroupFigures],
-        elsewhere: &HashMap<TopicPartition, LogEnds>,
+        elsewhere: &Ends,
         is_whole: bool,
         series: &GroupSeries,
     ) {
@@ -198,18 +221,15 @@ impl Lag {
                 GroupState::Stable => "stable",
             };
             let lag = |(at, committed): &(TopicPartition, Offset)| {
-                let lag = match self.held(*at) {
-                    Some(partition) => {
-                        let behind = self.behind(&partition, *committed, wall);
-                        // A negative value means that the lag is unknown.
-                        let age = u64::try_from(behind.ms).ok().map(Duration::from_millis);
-                        LagShown { records: u64::try_from(behind.records).unwrap_or(0), age }
-                    }
-                    None => lag_elsewhere(elsewhere.get(at)?, *committed),
+                let position = self.position(*at, *committed, elsewhere)?;
+                let age_ms = self.age_ms(*at, &position, wall);
+                let lag = LagShown {
+                    records: position.lag_records.unsigned_abs(),
+                    age: age_ms.map(|ms| Duration::from_millis(ms.unsigned_abs())),
                 };
-                Some((image.topic(at.topic)?.name.clone(), at.partition, lag))
+                Some((position, (image.topic(at.topic)?.name.clone(), at.partition, lag)))
             };
-            let known: Vec<_> = group.offsets.iter().filter_map(lag).collect();
+            let (positions, known): (Vec<_>, Vec<_>) = group.offsets.iter().filter_map(lag).unzip();
             let shown = GroupShown {
                 members: group.members,
                 state,
@@ -217,6 +237,7 @@ impl Lag {
                 stall: group.stall,
                 commits: group.commits,
                 unknown: group.offsets.len() - known.len(),
+                positions: &positions,
             };
             showing.group(&group.group, &shown);
             for (topic, partition, lag) in known {
@@ -232,31 +253,23 @@ impl Lag {
     }
 }
 
-/// Only the leader knows the age of the next record, unless there is none.
-fn lag_elsewhere(ends: &LogEnds, committed: Offset) -> LagShown {
-    let records = ends.high_watermark.since(committed.max(ends.log_start));
-    let records = u64::try_from(records).unwrap_or(0);
-    LagShown { records, age: (records == 0).then_some(Duration::ZERO) }
-}
-
-/// The time of the first record at or after `offset`. May wait for the disk.
-fn next_time(partition: &Partition, offset: Offset) -> Option<TimestampMs> {
-    let end = partition.high_watermark();
-    let mut from = offset;
-    for _ in 0..READS_MAX {
-        let read = partition.reader().read(from, READ_BYTES, end, true).ok()?;
-        let next = read.next();
-        for batch in BatchReader::new(read.into_bytes()) {
-            let records = batch.ok()?.records().ok()?;
-            let mut records = records.iter().filter_map(Result::ok);
-            if let Some(record) = records.find(|record| record.offset >= offset) {
-                return Some(record.timestamp);
-            }
-        }
-        if next <= from {
-            return None;
-        }
-        from = next;
+/// The position of a group in a local replica. May wait for the disk.
+fn position_in(partition: &Partition, committed: Offset) -> GroupPosition {
+    let (log_start, high_watermark) = (partition.reader().log_start(), partition.high_watermark());
+    let last_stable = partition.reader().last_stable_offset(high_watermark);
+    // Deleted records do not count. Without a committed offset, all others do.
+    let next = committed.max(log_start);
+    // No consumer commits beyond the last record that it gets, so trailing markers and aborted records do not count.
+    // Finding them reads the log, which a group at or beyond that end does not need.
+    let records_end = |end: Offset| if next < end { partition.records_end(end) } else { end };
+    let lag_end = records_end(high_watermark);
+    let is_open = last_stable < high_watermark;
+    GroupPosition {
+        committed,
+        log_start,
+        high_watermark,
+        lag_records: lag_end.since(next).max(0),
+        last_stable,
+        stable_records_end: if is_open { records_end(last_stable) } else { lag_end },
     }
-    None
 }

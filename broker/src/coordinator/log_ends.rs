@@ -1,31 +1,55 @@
-//! The start and end of logs that other brokers lead, which are needed to compute the lag of groups.
+//! The questions about logs that other brokers lead, which are needed to compute the lag of groups.
 
 use std::fmt::Debug;
 use std::future::ready;
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use thalweg_protocol::{BrokerId, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 
-use crate::partition::NoPeers;
+use crate::partition::{Follower, NoPeers};
 use crate::transport::PeerError;
 
-/// The range of committed records in one log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LogEnds {
-    /// The first offset that the log still has.
-    pub log_start: Offset,
-    /// The offset after the last committed record.
-    pub high_watermark: Offset,
+/// An offset that bounds the records of a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum LogEnd {
+    Start,
+    HighWatermark,
+    /// The high watermark without the markers and aborted records just below it.
+    Records,
+    LastStable,
+    /// The last stable offset without the markers and aborted records just below it.
+    StableRecords,
 }
 
-/// Requests log ends from other brokers.
+/// A request for the committed batches from an offset on.
+#[derive(Clone, Copy, Debug)]
+pub struct BatchRead {
+    /// This broker, which needs no replica of the partition.
+    pub reader: Follower,
+    pub at: TopicPartition,
+    pub leader_epoch: LeaderEpoch,
+    pub from: Offset,
+    /// The first batch may exceed it.
+    pub bytes_max: usize,
+}
+
+/// Asks the leaders of logs. The implementation must limit the duration of each call.
 pub trait AskLogEnds: Debug + Send + Sync + 'static {
-    /// Returns the ends of those logs that `leader` leads. The implementation must limit the duration of each call.
+    /// Returns this end of those logs that `leader` leads.
     fn log_ends(
         &self,
         leader: BrokerId,
         partitions: Vec<TopicPartition>,
-    ) -> BoxFuture<'_, Result<Vec<(TopicPartition, LogEnds)>, PeerError>>;
+        end: LogEnd,
+    ) -> BoxFuture<'_, Result<Vec<(TopicPartition, Offset)>, PeerError>>;
+
+    /// Returns whole batches; `None` if the leader has no readable batch at the offset.
+    fn batches(
+        &self,
+        leader: BrokerId,
+        read: BatchRead,
+    ) -> BoxFuture<'_, Result<Option<Bytes>, PeerError>>;
 }
 
 /// For a broker without other brokers, which leads all partitions itself.
@@ -34,7 +58,16 @@ impl AskLogEnds for NoPeers {
         &self,
         _: BrokerId,
         _: Vec<TopicPartition>,
-    ) -> BoxFuture<'_, Result<Vec<(TopicPartition, LogEnds)>, PeerError>> {
+        _: LogEnd,
+    ) -> BoxFuture<'_, Result<Vec<(TopicPartition, Offset)>, PeerError>> {
         Box::pin(ready(Ok(Vec::new())))
+    }
+
+    fn batches(
+        &self,
+        _: BrokerId,
+        _: BatchRead,
+    ) -> BoxFuture<'_, Result<Option<Bytes>, PeerError>> {
+        Box::pin(ready(Ok(None)))
     }
 }

@@ -31,7 +31,7 @@ mod transactions;
 mod writer;
 
 pub use error::CoordinatorError;
-pub use log_ends::{AskLogEnds, LogEnds};
+pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
 pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;

@@ -219,7 +219,10 @@ impl Greeting {
         let wire = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let is_broker = self.purpose.is_between_brokers();
         let metadata_version = || format!("{METADATA_VERSION_FEATURE}{METADATA_VERSION}");
-        let served = Api::ALL.iter().filter(|api| api.is_between_brokers() == is_broker);
+        // Coordinators of groups ask for offsets as clients do.
+        let is_served =
+            |api: &&Api| api.is_between_brokers() == is_broker || **api == Api::ListOffsets;
+        let served = Api::ALL.iter().filter(is_served);
         let mut response = HandshakeResponse {
             cluster: identity.cluster,
             broker: identity.broker,

@@ -3,8 +3,9 @@
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::Address;
 use thalweg_client::{
-    BrokerId, CommitOffset, DescribedPartition, LeaderChoice, NewTopic, Offset, Record,
+    BrokerId, Client, CommitOffset, DescribedPartition, LeaderChoice, NewTopic, Offset, Record,
 };
+use thalweg_harness::until_async;
 
 use crate::support::{Cluster, number, partition_until, within};
 
@@ -40,9 +41,66 @@ async fn lag_in_partitions_of_other_leaders() {
         "thalweg_group_lag_records{group=\"g\",topic=\"two\",partition=\"0\"} 2",
         "thalweg_group_lag_unknown_partitions{group=\"g\"} 0",
     ];
+    await_metrics(&cluster, coordinator, &expected).await;
+    let has_all_ages = async {
+        loop {
+            let topics = admin.describe_group("g").await.unwrap().offsets;
+            if topics.iter().all(|topic| topic.partitions[0].lag_ms >= 0) {
+                return topics.len();
+            }
+        }
+    };
+    assert_eq!(within(has_all_ages).await, 3);
+    check_findings(&cluster, &client, coordinator).await;
+}
+
+/// Each topic has three records, of which the group has read one.
+async fn check_findings(cluster: &Cluster, client: &Client, coordinator: BrokerId) {
+    const TOPICS: [&str; 3] = ["copied", "one", "two"];
+    let admin = client.admin();
+    let commit = async |topic: &str, offset: i64| {
+        let offsets = [CommitOffset::new(topic, 0, Offset::new(offset))];
+        within(admin.commit_group_offsets("g", offsets)).await.unwrap();
+    };
+    for topic in TOPICS {
+        within(admin.delete_records(topic, 0, Offset::new(3))).await.unwrap();
+    }
+    let deleted = ["thalweg_group_deleted_unread_records{group=\"g\"} 6"];
+    await_metrics(cluster, coordinator, &deleted).await;
+
+    // A coordinator refuses such an offset only in the partitions that it leads.
+    for topic in TOPICS {
+        let leader = within(admin.describe_topic(topic)).await.unwrap().partitions[0].leader;
+        commit(topic, if leader == coordinator { 3 } else { 4 }).await;
+    }
+    let beyond = ["thalweg_group_beyond_end_partitions{group=\"g\"} 2"];
+    await_metrics(cluster, coordinator, &beyond).await;
+
+    let mut producer = within(client.producer().transactional("open")).await.unwrap();
+    let mut transaction = within(producer.begin()).await.unwrap();
+    for topic in TOPICS {
+        commit(topic, 3).await;
+        within(transaction.send(Record::to(topic).value("v"))).await.unwrap();
+    }
+    within(transaction.flush()).await.unwrap();
+    await_metrics(cluster, coordinator, &["thalweg_group_held_records{group=\"g\"} 3"]).await;
+
+    within(transaction.commit()).await.unwrap();
+    for topic in TOPICS {
+        let has_marker = async || admin.last_stable_offset(topic, 0).await.unwrap().get() == 5;
+        until_async("the marker is written", has_marker).await;
+        commit(topic, 4).await;
+    }
+    let no_lag = TOPICS.map(|topic| {
+        format!("thalweg_group_lag_records{{group=\"g\",topic=\"{topic}\",partition=\"0\"}} 0")
+    });
+    await_metrics(cluster, coordinator, &no_lag.each_ref().map(String::as_str)).await;
+}
+
+async fn await_metrics(cluster: &Cluster, broker: BrokerId, expected: &[&str]) {
     let shown = async {
         loop {
-            let text = cluster.get(number(coordinator), "/metrics").await.1;
+            let text = cluster.get(number(broker), "/metrics").await.1;
             if expected.iter().all(|line| text.lines().any(|it| it == *line)) {
                 return;
             }

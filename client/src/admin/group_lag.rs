@@ -1,7 +1,7 @@
-//! The lag of groups in partitions that their coordinator does not lead: the log ends come from the
-//! leaders.
+//! The log ends that the leaders add to the description of groups: the lag in partitions that the
+//! coordinator does not lead, and the starts of open transactions.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -20,29 +20,59 @@ type EndQueries = BTreeMap<TopicId, Vec<ListOffsetsPartition>>;
 /// One log end of each partition whose leader has responded.
 type Ends = HashMap<(TopicId, PartitionIndex), Offset>;
 
+/// A partition, with both names of its topic.
+type Place = (TopicName, TopicId, PartitionIndex);
+
+/// A partition in which an open transaction stops the readers of committed records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StableEnd {
+    /// The topic's id.
+    pub topic: TopicId,
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// The first offset of the oldest open transaction.
+    pub last_stable: Offset,
+    /// The offset after the last record that such a reader gets. Only markers and aborted records
+    /// lie between it and `last_stable`.
+    pub records_end: Offset,
+}
+
 impl Admin {
+    /// Finds the partitions with an open transaction, among those in which these groups have a lag.
+    /// Asks each leader once, and leaves out the partitions of a leader that does not respond.
+    pub async fn stable_ends(&self, groups: &[DescribedGroup]) -> Vec<StableEnd> {
+        let mut places = self.locate(groups, |it| it.lag_records > 0).await;
+        let (latest, committed) = (OffsetQuery::Latest, Isolation::ReadCommitted);
+        let last_stable = self.ends(&places, latest, committed, false).await;
+        let mut open = BTreeSet::new();
+        for topic in groups.iter().flat_map(|group| &group.offsets) {
+            for it in &topic.partitions {
+                let at = (topic.topic, it.partition);
+                if last_stable.get(&at).is_some_and(|end| *end < it.high_watermark) {
+                    open.insert(at);
+                }
+            }
+        }
+        places.retain(|(_, topic, partition)| open.contains(&(*topic, *partition)));
+        let records_ends = self.ends(&places, latest, committed, true).await;
+        let stable_end = |at @ (topic, partition): (TopicId, PartitionIndex)| {
+            let last_stable = *last_stable.get(&at)?;
+            // A broker of release 0.2.0 returns the end of all records.
+            let records_end = last_stable.min(*records_ends.get(&at)?);
+            Some(StableEnd { topic, partition, last_stable, records_end })
+        };
+        open.into_iter().filter_map(stable_end).collect()
+    }
+
     /// Adds the lag that the coordinators did not know. It stays unknown where a leader does not
     /// respond.
     pub(super) async fn add_lag(&self, groups: &mut [DescribedGroup]) {
-        let offsets = groups.iter().flat_map(|group| &group.offsets);
-        let unknown = offsets.flat_map(|topic| {
-            let partitions = topic.partitions.iter().filter(|it| is_unknown(it));
-            let name = TopicName::new(&topic.name).ok();
-            partitions.filter_map(move |it| Some((name.clone()?, topic.topic, it.partition)))
-        });
-        let unknown: Vec<_> = unknown.collect();
-        if unknown.is_empty() {
-            return;
-        }
-        for (name, ..) in &unknown {
-            self.router.metadata().want(name);
-        }
-        // If the refresh fails, ask the leaders known so far.
-        let _ = self.router.refresh(self.router.image().version).await;
+        let (unknown, all) = (self.locate(groups, is_unknown).await, Isolation::ReadUncommitted);
         let (starts, records_ends, high_watermarks) = tokio::join!(
-            self.ends(&unknown, OffsetQuery::Earliest, false),
-            self.ends(&unknown, OffsetQuery::Latest, true),
-            self.ends(&unknown, OffsetQuery::Latest, false)
+            self.ends(&unknown, OffsetQuery::Earliest, all, false),
+            self.ends(&unknown, OffsetQuery::Latest, all, true),
+            self.ends(&unknown, OffsetQuery::Latest, all, false)
         );
         for topic in groups.iter_mut().flat_map(|group| &mut group.offsets) {
             for it in topic.partitions.iter_mut().filter(|it| is_unknown(it)) {
@@ -56,11 +86,33 @@ impl Admin {
         }
     }
 
+    /// Selects partitions of these groups, and refreshes their leaders.
+    async fn locate(
+        &self,
+        groups: &[DescribedGroup],
+        is_wanted: fn(&DescribedOffset) -> bool,
+    ) -> BTreeSet<Place> {
+        let mut places = BTreeSet::new();
+        for topic in groups.iter().flat_map(|group| &group.offsets) {
+            let Ok(name) = TopicName::new(&topic.name) else { continue };
+            for it in topic.partitions.iter().filter(|it| is_wanted(it)) {
+                self.router.metadata().want(&name);
+                places.insert((name.clone(), topic.topic, it.partition));
+            }
+        }
+        if !places.is_empty() {
+            // If the refresh fails, ask the leaders known so far.
+            let _ = self.router.refresh(self.router.image().version).await;
+        }
+        places
+    }
+
     /// Looks up the offsets with one request to each leader.
     async fn ends(
         &self,
-        partitions: &[(TopicName, TopicId, PartitionIndex)],
+        partitions: &BTreeSet<Place>,
         query: OffsetQuery,
+        isolation: Isolation,
         for_lag: bool,
     ) -> Ends {
         let mut by_leader: BTreeMap<Arc<str>, EndQueries> = BTreeMap::new();
@@ -78,7 +130,7 @@ impl Admin {
             let topic = |(topic, partitions)| ListOffsetsTopic { topic, partitions };
             let request = ListOffsetsRequest {
                 topics: asked.into_iter().map(topic).collect(),
-                isolation: Isolation::ReadUncommitted,
+                isolation,
                 for_lag,
             };
             self.router.pool().call_within(&address, &request, timeout).await
@@ -98,7 +150,7 @@ fn is_unknown(offset: &DescribedOffset) -> bool {
     offset.high_watermark == Offset::NONE
 }
 
-/// Computes the lag in records. The age of the next record stays unknown, unless there is none.
+/// Computes the lag in records. The age of the next record is the coordinator's, if there is one.
 /// Only markers and aborted records lie between `records_end` and the high watermark.
 fn complete(
     offset: &mut DescribedOffset,

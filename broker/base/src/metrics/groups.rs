@@ -13,14 +13,18 @@ use thalweg_protocol::{PartitionIndex, TopicName};
 
 use super::names::{self, Metric};
 use super::registry::{Registry, amount};
+use crate::group_position::GroupPosition;
 
 /// Metrics with the single label `group`.
-const OF_GROUP: [&Metric; 5] = [
+const OF_GROUP: [&Metric; 8] = [
     names::GROUP_MEMBERS,
     names::GROUP_REBALANCES,
     names::GROUP_STALL,
     names::GROUP_COMMITS,
     names::GROUP_LAG_UNKNOWN,
+    names::GROUP_DELETED,
+    names::GROUP_BEYOND_END,
+    names::GROUP_HELD,
 ];
 
 /// Incomplete updates for which the series of missing groups are kept. While a shard reloads, graphs then have no gap; if it
@@ -35,13 +39,16 @@ struct GroupMetrics {
     stall: Gauge,
     commits: Counter,
     unknown: Gauge,
+    deleted: Gauge,
+    beyond_end: Gauge,
+    held: Gauge,
     /// Rebalances and commits of the last update.
     last: (u64, u64),
 }
 
 /// The present values of one group.
 #[derive(Clone, Copy, Debug)]
-pub struct GroupShown {
+pub struct GroupShown<'a> {
     pub members: usize,
     /// One of [`GROUP_STATES`].
     pub state: &'static str,
@@ -52,6 +59,8 @@ pub struct GroupShown {
     pub commits: u64,
     /// Partitions whose lag is unknown on this broker.
     pub unknown: usize,
+    /// The group's positions in the other partitions.
+    pub positions: &'a [GroupPosition],
 }
 
 pub const GROUP_STATES: [&str; 4] = ["empty", "assigning", "reconciling", "stable"];
@@ -66,6 +75,9 @@ impl GroupMetrics {
             stall: registry.gauge(names::GROUP_STALL, &[group]),
             commits: registry.counter(names::GROUP_COMMITS, &[group]),
             unknown: registry.gauge(names::GROUP_LAG_UNKNOWN, &[group]),
+            deleted: registry.gauge(names::GROUP_DELETED, &[group]),
+            beyond_end: registry.gauge(names::GROUP_BEYOND_END, &[group]),
+            held: registry.gauge(names::GROUP_HELD, &[group]),
             last: (0, 0),
         }
     }
@@ -79,13 +91,19 @@ impl GroupMetrics {
         }
     }
 
-    fn show(&mut self, group: &GroupShown) {
+    fn show(&mut self, group: &GroupShown<'_>) {
         self.members.set(amount(group.members as u64));
         for (state, gauge) in &self.states {
             gauge.set(u32::from(*state == group.state));
         }
         self.stall.set(group.stall);
         self.unknown.set(amount(group.unknown as u64));
+        let sum = |value: fn(&GroupPosition) -> i64| {
+            amount(group.positions.iter().map(|it| value(it).unsigned_abs()).sum())
+        };
+        self.deleted.set(sum(GroupPosition::deleted_records));
+        self.beyond_end.set(sum(|it| it.is_beyond_end().into()));
+        self.held.set(sum(|it| if it.is_held() { it.lag_records } else { 0 }));
         self.rebalances.increment(increase(self.last.0, group.rebalances));
         self.commits.increment(increase(self.last.1, group.commits));
         self.last = (group.rebalances, group.commits);
@@ -182,7 +200,7 @@ impl GroupSeries {
 }
 
 impl GroupUpdate<'_> {
-    pub fn group(&mut self, name: &str, group: &GroupShown) {
+    pub fn group(&mut self, name: &str, group: &GroupShown<'_>) {
         self.count += 1;
         let update = self.current.updates;
         if !self.current.groups.contains_key(name) {
@@ -268,9 +286,17 @@ mod tests {
         (registry, series)
     }
 
-    const fn stable(members: usize) -> GroupShown {
+    const fn stable(members: usize) -> GroupShown<'static> {
         let (rebalances, stall, commits) = (2, Duration::from_secs(1), 30);
-        GroupShown { members, state: "stable", rebalances, stall, commits, unknown: 0 }
+        GroupShown {
+            members,
+            state: "stable",
+            rebalances,
+            stall,
+            commits,
+            unknown: 0,
+            positions: &[],
+        }
     }
 
     fn behind(records: u64, age_s: Option<u64>) -> LagShown {

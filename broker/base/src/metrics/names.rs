@@ -387,10 +387,16 @@ metrics! {
         "Offsets that the group has committed.";
     GROUP_LAG_UNKNOWN = Gauge, "thalweg_group_lag_unknown_partitions", Count, ["group"],
         "Partitions that the group reads and whose lag is unknown: their leader does not answer.";
+    GROUP_DELETED = Gauge, "thalweg_group_deleted_unread_records", Count, ["group"],
+        "Offsets that were deleted before the group read them, until it commits newer offsets.";
+    GROUP_BEYOND_END = Gauge, "thalweg_group_beyond_end_partitions", Count, ["group"],
+        "Partitions in which the group's committed offset is beyond the end of the log.";
+    GROUP_HELD = Gauge, "thalweg_group_held_records", Count, ["group"],
+        "The group's lag in the partitions where it has read up to an open transaction.";
     GROUP_LAG = Gauge, "thalweg_group_lag_records", Count, ["group", "topic", "partition"],
         "Records that the group has still to read, by its committed offset.";
     GROUP_LAG_SECONDS = Gauge, "thalweg_group_lag_seconds", Seconds, ["group", "topic", "partition"],
-        "Age of the next record that the group will read; 0 at the end. No series if this broker has no in-sync replica of the partition.";
+        "Age of the next record that the group will read; 0 at the end. No series while that record cannot be read.";
 
     // transactions
     TRANSACTIONS = Counter, "thalweg_transactions_total", Count, ["outcome"],

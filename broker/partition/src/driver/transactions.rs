@@ -101,14 +101,15 @@ impl Partition {
         Ok(AcceptedMarker { number, epoch, commit })
     }
 
-    /// The high watermark without the markers and aborted records just below it. A group that has committed this offset has
-    /// no lag. May block on the disk, but only in a log with transactions.
-    pub fn records_end(&self) -> Offset {
+    /// `readable_end`, which is the high watermark or the last stable offset, without the markers and aborted records just
+    /// below it. A group that has committed this offset has read all records below `readable_end`. May block on the disk,
+    /// but only in a log with transactions.
+    pub fn records_end(&self, readable_end: Offset) -> Offset {
         let (log_start, high_watermark) = (self.reader.log_start(), self.high_watermark());
         if !self.reader.may_have_markers() {
-            return high_watermark;
+            return readable_end;
         }
-        let (mut end, mut aborted) = (high_watermark, Vec::new());
+        let (mut end, mut aborted) = (readable_end, Vec::new());
         for _ in 0..TRAILING_BATCHES_MAX {
             if end <= log_start {
                 return log_start;

@@ -316,7 +316,7 @@ fn producers_show_their_marker_and_open_transaction() {
 #[test]
 fn trailing_markers_and_aborted_records_are_no_lag() {
     let node = sole_leader();
-    let records_end = || node.partition.records_end().get();
+    let records_end = || node.partition.records_end(node.partition.high_watermark()).get();
     end(&node, ONE, 1, Marker::Abort);
     assert_eq!(records_end(), 0);
     write(&node, ONE, 2, 0).unwrap();

@@ -14,8 +14,9 @@ use crate::partition::{Found, OffsetQuery, ReadFrom, Table};
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) items: Vec<Item>,
-    /// Whether the latest offset is the end of the records that a consumer can get.
-    pub(crate) for_lag: bool,
+    /// Whether the latest offset is the end of the records that a consumer can get. `None` in the first version of
+    /// the native request, which means yes for a broker and no for a client.
+    pub(crate) for_lag: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -58,7 +59,7 @@ impl Call for Request {
             };
             // Partitions without a high watermark are refused below, one by one.
             drop(tokio::time::timeout(context.timeout, known).await);
-            let find = if self.for_lag { find_for_lag } else { find };
+            let find = finder(self.for_lag.unwrap_or(false));
             let items = answer_in_turns(services, self.items, move |services, items: &[Item]| {
                 items.iter().map(|item| (item.partition, find(&services.table, item))).collect()
             });
@@ -66,15 +67,14 @@ impl Call for Request {
         })
     }
 
-    /// Finds offsets for the coordinator of a group that reads partitions led here. The coordinator computes the group's lag,
-    /// so the latest offset is the end of the records that a consumer can get.
+    /// Finds offsets for the coordinator of a group that reads partitions led here.
     fn begin_for_broker(self, session: &Session, _: &Context) -> Started<Response> {
         let Session::Replicas(session) = session else {
             return Started::not_authorized(NO_CLIENTS.to_owned());
         };
-        let table = session.table();
+        let (table, find) = (session.table(), finder(self.for_lag.unwrap_or(true)));
         let find_all = move || {
-            let found = |item: &Item| (item.partition, find_for_lag(&table, item));
+            let found = |item: &Item| (item.partition, find(&table, item));
             Ok(Response { items: self.items.iter().map(found).collect() })
         };
         Started::pending(run_blocking(find_all))
@@ -89,6 +89,10 @@ impl Request {
     }
 }
 
+fn finder(for_lag: bool) -> fn(&Table, &Item) -> Result<Found, Failure> {
+    if for_lag { find_for_lag } else { find }
+}
+
 fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
     let Item { query, from, isolation, leader_epoch, .. } = *item;
     Ok(table.ask(item.partition, |partition| {
@@ -101,5 +105,5 @@ fn find_for_lag(table: &Table, item: &Item) -> Result<Found, Failure> {
     if item.query != OffsetQuery::Latest {
         return Ok(found);
     }
-    Ok(Found { offset: table.get(item.partition)?.records_end(), ..found })
+    Ok(Found { offset: table.get(item.partition)?.records_end(found.offset), ..found })
 }

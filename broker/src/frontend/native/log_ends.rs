@@ -4,35 +4,36 @@ use thalweg_protocol::native::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic, ListedTopic,
     OffsetQuery,
 };
-use thalweg_protocol::{Isolation, LeaderEpoch, TopicPartition};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TopicPartition};
 
 use super::by_topic::by_topic;
-use crate::coordinator::LogEnds;
+use crate::coordinator::LogEnd;
 
-/// Asks for both ends of each log.
-pub(crate) fn from_log_ends(partitions: Vec<TopicPartition>) -> ListOffsetsRequest {
-    let both = |at| [(at, OffsetQuery::Earliest), (at, OffsetQuery::Latest)];
+/// Asks for this end of each log.
+pub(crate) fn from_log_ends(partitions: Vec<TopicPartition>, end: LogEnd) -> ListOffsetsRequest {
+    let (query, isolation, for_lag) = match end {
+        LogEnd::Start => (OffsetQuery::Earliest, Isolation::ReadUncommitted, false),
+        LogEnd::HighWatermark => (OffsetQuery::Latest, Isolation::ReadUncommitted, false),
+        LogEnd::Records => (OffsetQuery::Latest, Isolation::ReadUncommitted, true),
+        LogEnd::LastStable => (OffsetQuery::Latest, Isolation::ReadCommitted, false),
+        LogEnd::StableRecords => (OffsetQuery::Latest, Isolation::ReadCommitted, true),
+    };
     let partition = |at: TopicPartition, query| ListOffsetsPartition {
         partition: at.partition,
         leader_epoch: LeaderEpoch::UNCHECKED,
         query,
     };
-    let asked = partitions.into_iter().flat_map(both).collect();
+    let asked = partitions.into_iter().map(|at| (at, query)).collect();
     let topics =
         by_topic(asked, partition, |topic, partitions| ListOffsetsTopic { topic, partitions });
-    ListOffsetsRequest { topics, isolation: Isolation::ReadUncommitted, for_lag: true }
+    ListOffsetsRequest { topics, isolation, for_lag }
 }
 
 /// The ends of those logs that the broker leads.
-pub(crate) fn to_log_ends(response: ListOffsetsResponse) -> Vec<(TopicPartition, LogEnds)> {
+pub(crate) fn to_log_ends(response: ListOffsetsResponse) -> Vec<(TopicPartition, Offset)> {
     let of_topic = |ListedTopic { topic, partitions }: ListedTopic| {
-        let (pairs, _) = partitions.as_chunks::<2>();
-        let ends = pairs.iter().filter_map(|[first, last]| {
-            let is_known = first.error.is_none() && last.error.is_none();
-            let ends = LogEnds { log_start: first.offset, high_watermark: last.offset };
-            is_known.then_some((TopicPartition { topic, partition: first.partition }, ends))
-        });
-        ends.collect::<Vec<_>>()
+        let known = partitions.into_iter().filter(|it| it.error.is_none());
+        known.map(move |it| (TopicPartition::new(topic, it.partition), it.offset))
     };
     response.topics.into_iter().flat_map(of_topic).collect()
 }

@@ -207,7 +207,8 @@ impl Translate for native::ListOffsetsRequest {
                 isolation: self.isolation,
             }));
         }
-        context.read(list_offsets::Request { items, for_lag: self.for_lag }, listed)
+        let for_lag = (context.header.version >= 1).then_some(self.for_lag);
+        context.read(list_offsets::Request { items, for_lag }, listed)
     }
 }
 

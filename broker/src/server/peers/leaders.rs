@@ -7,12 +7,12 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{Purpose, Request};
-use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_protocol::{BrokerId, Offset, TopicPartition};
 use tokio::time::Instant;
 
 use super::link::Link;
 use super::links::PeerLinks;
-use crate::coordinator::{AskLogEnds, LogEnds};
+use crate::coordinator::{AskLogEnds, BatchRead, LogEnd};
 use crate::frontend::native::{
     from_fetch, from_log_ends, from_read, from_synced, to_fetched, to_log_ends,
 };
@@ -95,10 +95,23 @@ impl AskLogEnds for PeerLinks {
         &self,
         leader: BrokerId,
         partitions: Vec<TopicPartition>,
-    ) -> BoxFuture<'_, Result<Vec<(TopicPartition, LogEnds)>, PeerError>> {
+        end: LogEnd,
+    ) -> BoxFuture<'_, Result<Vec<(TopicPartition, Offset)>, PeerError>> {
         Box::pin(async move {
-            let answer = self.call_leader(leader, from_log_ends(partitions), LOG_ENDS_MAX).await?;
-            Ok(to_log_ends(answer))
+            let request = from_log_ends(partitions, end);
+            Ok(to_log_ends(self.call_leader(leader, request, LOG_ENDS_MAX).await?))
+        })
+    }
+
+    fn batches(
+        &self,
+        leader: BrokerId,
+        read: BatchRead,
+    ) -> BoxFuture<'_, Result<Option<Bytes>, PeerError>> {
+        let BatchRead { reader, at, leader_epoch, from, bytes_max } = read;
+        let read = ReplicaRead { follower: reader, at, leader_epoch, from, bytes_max };
+        Box::pin(async move {
+            Ok(self.call_leader(leader, from_read(read), LOG_ENDS_MAX).await?.records)
         })
     }
 }

@@ -29,7 +29,7 @@ impl Versions {
     /// The highest common versions of this release and one that supports `theirs`.
     pub(super) fn common(theirs: &[ApiRange]) -> Result<Self, NoCommonVersion> {
         let between_brokers = Api::ALL.iter().copied().filter(|api| api.is_between_brokers());
-        Self::of_requests(between_brokers, theirs)
+        Self::of_requests(between_brokers.chain([Api::ListOffsets]), theirs)
     }
 
     fn of_requests(
@@ -43,8 +43,8 @@ impl Versions {
         apis.filter_map(version).collect::<Result<_, _>>().map(Self)
     }
 
-    /// The version for requests of kind `api`. Brokers agree on no version for requests of clients, such as `list_offsets`, so
-    /// these use their first version, which every release knows.
+    /// The version for requests of kind `api`. Earlier releases answer `list_offsets` without announcing it, in its first
+    /// version.
     pub(super) fn of(&self, api: Api) -> u16 {
         let version = self.0.iter().find(|(known, _)| *known == api);
         version.map_or(api.range().version_min, |(_, version)| *version)

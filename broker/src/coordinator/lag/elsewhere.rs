@@ -1,0 +1,130 @@
+//! Asks other brokers about the logs of which this broker has no in-sync replica.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use thalweg_protocol::{BrokerId, Offset, TimestampMs, TopicPartition};
+use tokio::sync::Semaphore;
+
+use super::record_time::{READ_BYTES, READS_MAX, Scan, scan};
+use crate::base::{GroupPosition, run_blocking};
+use crate::cluster::{DEFAULTS_SINCE, MetadataHandle};
+use crate::coordinator::log_ends::{AskLogEnds, BatchRead, LogEnd};
+use crate::partition::Follower;
+
+/// The reads of batches that are under way at once, for all groups together. Further reads wait.
+pub(super) const READS_AT_ONCE: usize = 8;
+
+/// The ends that the lag needs.
+pub(super) const FOR_LAG: &[LogEnd] = &[LogEnd::Start, LogEnd::Records];
+
+/// The ends that the lag and the findings of [`GroupPosition`] need.
+pub(super) const FOR_FINDINGS: &[LogEnd] = &[
+    LogEnd::Start,
+    LogEnd::Records,
+    LogEnd::HighWatermark,
+    LogEnd::LastStable,
+    LogEnd::StableRecords,
+];
+
+/// The ends of logs whose leaders have answered.
+#[derive(Debug, Default)]
+pub(super) struct Ends(HashMap<(TopicPartition, LogEnd), Offset>);
+
+impl Ends {
+    /// `None` if the lag is not known.
+    pub(super) fn position(&self, at: TopicPartition, committed: Offset) -> Option<GroupPosition> {
+        let end = |end: LogEnd| self.0.get(&(at, end)).copied();
+        let log_start = end(LogEnd::Start)?;
+        Some(GroupPosition {
+            committed,
+            log_start,
+            high_watermark: end(LogEnd::HighWatermark).unwrap_or(Offset::NONE),
+            lag_records: end(LogEnd::Records)?.since(committed.max(log_start)).max(0),
+            last_stable: end(LogEnd::LastStable).unwrap_or(Offset::NONE),
+            stable_records_end: end(LogEnd::StableRecords).unwrap_or(Offset::NONE),
+        })
+    }
+}
+
+/// The leaders on other brokers.
+#[derive(Debug)]
+pub(super) struct Elsewhere {
+    me: BrokerId,
+    metadata: MetadataHandle,
+    leaders: Arc<dyn AskLogEnds>,
+    reads: Semaphore,
+}
+
+impl Elsewhere {
+    pub(super) fn new(
+        me: BrokerId,
+        metadata: MetadataHandle,
+        leaders: Arc<dyn AskLogEnds>,
+    ) -> Self {
+        Self { me, metadata, leaders, reads: Semaphore::new(READS_AT_ONCE) }
+    }
+
+    /// Brokers of release 0.2.0 answer every question about the latest offset with [`LogEnd::Records`].
+    fn are_all_current(&self) -> bool {
+        self.metadata.image().metadata_version() >= DEFAULTS_SINCE
+    }
+
+    /// Asks for the `wanted` ends of those partitions that other brokers lead.
+    pub(super) async fn ends(&self, partitions: &[TopicPartition], wanted: &[LogEnd]) -> Ends {
+        let wanted = if self.are_all_current() { wanted } else { FOR_LAG };
+        let image = self.metadata.image();
+        let mut by_leader: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
+        for at in partitions {
+            if let Some(entry) = image.partition(*at)
+                && entry.leader != BrokerId::NONE
+                && entry.leader != self.me
+            {
+                by_leader.entry(entry.leader).or_default().insert(*at);
+            }
+        }
+        let mut asked = Vec::new();
+        for (leader, led) in &by_leader {
+            for end in wanted {
+                asked.push(self.ask(*leader, led.iter().copied().collect(), *end));
+            }
+        }
+        Ends(join_all(asked).await.into_iter().flat_map(|ends| ends.0).collect())
+    }
+
+    async fn ask(&self, leader: BrokerId, partitions: Vec<TopicPartition>, end: LogEnd) -> Ends {
+        match self.leaders.log_ends(leader, partitions, end).await {
+            Ok(ends) => Ends(ends.into_iter().map(|(at, offset)| ((at, end), offset)).collect()),
+            Err(error) => {
+                tracing::debug!(%leader, %error, "the lag of groups there is not known");
+                Ends::default()
+            }
+        }
+    }
+
+    /// The time of the first record at or after `from`.
+    pub(super) async fn record_time(
+        &self,
+        at: TopicPartition,
+        mut from: Offset,
+    ) -> Option<TimestampMs> {
+        if !self.are_all_current() {
+            return None;
+        }
+        let _permit = self.reads.acquire().await.ok()?;
+        let image = self.metadata.image();
+        let reader = Follower { broker: self.me, epoch: image.broker(self.me)?.epoch };
+        let (leader, leader_epoch) = image.partition(at).map(|it| (it.leader, it.leader_epoch))?;
+        for _ in 0..READS_MAX {
+            let read = BatchRead { reader, at, leader_epoch, from, bytes_max: READ_BYTES };
+            let batches = self.leaders.batches(leader, read).await.ok()??;
+            // Decompressing a large batch takes too long for a worker thread.
+            match run_blocking(move || scan(batches, from)).await? {
+                Scan::Found(time) => return Some(time),
+                Scan::Continue(next) => from = next,
+            }
+        }
+        None
+    }
+}
