@@ -738,6 +738,50 @@ tests:
               summary: 'Group mail on one has members and does not get on.'
               description: '507 records wait, and nothing was committed for 10 minutes.'
 
+  - name: ThalwegGroupStuck is silent behind an open transaction
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+        values: '500x30'
+      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="1"}'
+        values: '0x30'
+      - series: 'thalweg_group_held_records{job="thalweg",instance="one",group="mail"}'
+        values: '500x30'
+      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
+        values: '7x30'
+      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
+        values: '2x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupStuck
+        exp_alerts: []
+
+  - name: ThalwegGroupStuck rings for a partition without a transaction
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+        values: '500x30'
+      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="1"}'
+        values: '7x30'
+      - series: 'thalweg_group_held_records{job="thalweg",instance="one",group="mail"}'
+        values: '500x30'
+      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
+        values: '7x30'
+      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
+        values: '2x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupStuck
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              group: mail
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Group mail on one has members and does not get on.'
+              description: '507 records wait, and nothing was committed for 10 minutes.'
+
   - name: ThalwegGroupLagGrows is silent
     interval: 1m
     input_series:
@@ -790,6 +834,62 @@ tests:
             exp_annotations:
               summary: 'Group mail on one falls further and further behind in orders.'
               description: 'Its next record is 45m 0s old.'
+
+  - name: ThalwegGroupMissedRecords is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_deleted_unread_records{job="thalweg",instance="one",group="mail"}'
+        values: '0x10 1x20'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupMissedRecords
+        exp_alerts: []
+
+  - name: ThalwegGroupMissedRecords rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_deleted_unread_records{job="thalweg",instance="one",group="mail"}'
+        values: '0x25 900x5'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupMissedRecords
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              group: mail
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Records were deleted before group mail on one read them.'
+              description: 'The group has missed up to 900 records. `thalweg group describe` names the partitions.'
+
+  - name: ThalwegGroupBeyondEnd is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_beyond_end_partitions{job="thalweg",instance="one",group="mail"}'
+        values: '0x29 1'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupBeyondEnd
+        exp_alerts: []
+
+  - name: ThalwegGroupBeyondEnd rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_beyond_end_partitions{job="thalweg",instance="one",group="mail"}'
+        values: '0x25 2x5'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupBeyondEnd
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              group: mail
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Group mail on one has committed offsets beyond the end of the log.'
+              description: 'It may skip new records in 2 of its partitions.'
 
   - name: ThalwegGroupAbandoned is silent
     interval: 1m

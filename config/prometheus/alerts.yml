@@ -316,7 +316,7 @@ groups:
   - name: thalweg groups
     rules:
       - alert: ThalwegGroupStuck
-        expr: '(sum by (job, instance, group) (thalweg_group_lag_records) > 0) and on (job, instance, group) (increase(thalweg_group_committed_offsets_total[10m]) == 0) and on (job, instance, group) (thalweg_group_members > 0)'
+        expr: '(sum by (job, instance, group) (thalweg_group_lag_records) > 0) and on (job, instance, group) (increase(thalweg_group_committed_offsets_total[10m]) == 0) and on (job, instance, group) (thalweg_group_members > 0) unless on (job, instance, group) (thalweg_group_held_records >= on (job, instance, group) sum by (job, instance, group) (thalweg_group_lag_records))'
         for: 10m
         labels:
           severity: page
@@ -341,6 +341,25 @@ groups:
         annotations:
           summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has no members, and records pile up.'
           description: '{{ $value | humanize }} came in 15 minutes.'
+
+      - alert: ThalwegGroupMissedRecords
+        # A single offset is usually the marker of the last transaction that the group has read.
+        expr: 'thalweg_group_deleted_unread_records > 1'
+        for: 1m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Records were deleted before group {{ $labels.group }} on {{ $labels.instance }} read them.'
+          description: 'The group has missed up to {{ $value }} records. `thalweg group describe` names the partitions.'
+
+      - alert: ThalwegGroupBeyondEnd
+        expr: 'thalweg_group_beyond_end_partitions > 0'
+        for: 1m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has committed offsets beyond the end of the log.'
+          description: 'It may skip new records in {{ $value }} of its partitions.'
 
       - alert: ThalwegTransactionHoldsReaders
         expr: 'max by (job, topic) ((thalweg_partition_high_watermark_offset - thalweg_partition_last_stable_offset > 0) and (changes(thalweg_partition_last_stable_offset[5m]) == 0))'
