@@ -16,7 +16,7 @@ from browser import Browser, Failure, chromium
 from cluster import cluster
 from records import RECORD_TASKS
 from scene import Scene, expect, fill
-from tasks import FIVE_TASKS
+from tasks import FIVE_TASKS, find_the_group_that_missed_records
 
 Step = Callable[[Scene], None]
 
@@ -30,6 +30,7 @@ WITH_LOGIN: list[Step] = [
 WITHOUT_LOGIN: list[Step] = [
     *RECORD_TASKS,
     *FIVE_TASKS,
+    find_the_group_that_missed_records,
     checks.live_tail_shows_new_records,
     checks.live_tail_continues_after_a_restart,
     checks.copy_keeps_its_partition_and_asks_about_a_schema,

@@ -25,6 +25,25 @@ def learn_why_a_group_is_behind(scene: Scene) -> None:
     browser.see("main", str(ORDERS - 3 * SHIPPED))
 
 
+def find_the_group_that_missed_records(scene: Scene) -> None:
+    browser, run = scene.browser, scene.cluster.run
+    run("topic", "create", "clicks", "--partitions", "1")
+    run("produce", "clicks", stdin=b"click\n" * 10)
+    run("group", "reset", "tracking", "--topic", "clicks", "--to-offset", "1", "--execute")
+    run("topic", "delete-records", "clicks", "--before", "10")
+    scene.open("/groups")
+    browser.see("#groups tbody tr:first-child", "records deleted")
+    browser.evaluate("() => document.querySelector('#status').focus()")
+    browser.press("r")
+    browser.until("one group", "() => document.querySelectorAll('#groups tbody tr').length === 1")
+    with browser.loading():
+        browser.click("#groups tbody a")
+    browser.see("#diagnosis[data-cause=records-deleted]", "9 records were deleted")
+    browser.see("#partitions .finding", "9 records deleted unread")
+    run("group", "delete", "tracking", "--yes")
+    run("topic", "delete", "clicks", "--yes")
+
+
 def find_a_record_and_its_readers(scene: Scene) -> None:
     browser, key = scene.browser, f"order-{ORDERS - 1}"
     scene.open("/")

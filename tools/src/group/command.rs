@@ -13,9 +13,9 @@ use crate::runtime::runtime;
 /// The subcommands of `thalweg group`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupCommand {
-    /// List all groups
+    /// List all groups, with their status and lag
     List(ListArgs),
-    /// Show members, their partitions, and the lag of the group in records and in seconds
+    /// Show members, their partitions, the lag of the group in records and in seconds, and its cause
     Describe(DescribeArgs),
     /// Change a group's committed offsets; without --execute it only shows the changes
     Reset(Box<ResetArgs>),

@@ -11,6 +11,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{
     self, GroupDescription, Lag, Names, behind, committed, owns, subscribed,
 };
+use thalweg_operations::monitor::Diagnosed;
 use thalweg_operations::timestamp;
 use thalweg_operations::values::{self, grouped};
 
@@ -54,20 +55,25 @@ impl DescribeArgs {
                     continue;
                 }
             }
+            let diagnosed = groups::diagnose(&admin, &group).await;
             if console.is_json() {
-                console.json(&GroupDescription::of(group))?;
+                console.json(&GroupDescription::of(group, &diagnosed))?;
                 continue;
             }
             if place > 0 {
                 console.line("")?;
             }
-            table(&group, console)?;
+            print(&group, &diagnosed, console)?;
         }
         Ok(())
     }
 }
 
-fn table(group: &DescribedGroup, console: &mut Console) -> Result<(), Failure> {
+fn print(
+    group: &DescribedGroup,
+    diagnosed: &Diagnosed,
+    console: &mut Console,
+) -> Result<(), Failure> {
     console.line(&format!(
         "group {}   {}   kind {}   assignor {}   epoch {}",
         group.group,
@@ -87,6 +93,15 @@ fn table(group: &DescribedGroup, console: &mut Console) -> Result<(), Failure> {
         console.table(&members(group, &names))?;
         console.line("")?;
     }
+    console.table(&partitions(group, diagnosed, &names))?;
+    console.line(&format!("\n{}\n{}.", Lag::of(group), diagnosed.diagnosis))?;
+    if let Some(advice) = diagnosed.advice() {
+        console.line(advice)?;
+    }
+    Ok(())
+}
+
+fn partitions(group: &DescribedGroup, diagnosed: &Diagnosed, names: &Names) -> Table {
     let heads = [
         "topic",
         "#partition",
@@ -100,25 +115,25 @@ fn table(group: &DescribedGroup, console: &mut Console) -> Result<(), Failure> {
     ];
     let mut table = Table::new(&heads);
     let number = |number: i64| if number < 0 { "-".to_owned() } else { number.to_string() };
-    for topic in &group.offsets {
-        let name = if topic.name.is_empty() { "(deleted)" } else { &topic.name };
-        for it in &topic.partitions {
-            table.row([
-                name.to_owned(),
-                it.partition.to_string(),
-                number(it.committed.get()),
-                number(it.high_watermark.get()),
-                number(it.lag_records),
-                behind(it.lag_ms),
-                names.name(&it.owner).to_owned(),
-                timestamp::print(it.commit_time),
-                it.metadata.clone(),
-            ]);
-            table.shorten("committed at", ago(it.commit_time));
-        }
+    let offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
+    for (it, followed) in offsets.zip(&diagnosed.partitions) {
+        let topic = if followed.topic.is_empty() { "(deleted)" } else { &followed.topic };
+        let mut notes = vec![followed.findings.note(), it.metadata.clone()];
+        notes.retain(|note| !note.is_empty());
+        table.row([
+            topic.to_owned(),
+            it.partition.to_string(),
+            number(it.committed.get()),
+            number(it.high_watermark.get()),
+            number(it.lag_records),
+            behind(it.lag_ms),
+            names.name(&it.owner).to_owned(),
+            timestamp::print(it.commit_time),
+            notes.join("; "),
+        ]);
+        table.shorten("committed at", ago(it.commit_time));
     }
-    console.table(&table)?;
-    Ok(console.line(&format!("\n{}", Lag::of(group)))?)
+    table
 }
 
 fn members(group: &DescribedGroup, names: &Names) -> Table {

@@ -3,7 +3,8 @@
 use clap::{Args, ValueEnum};
 use thalweg_client::GroupState;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::groups::{self, GroupSummary};
+use thalweg_operations::groups::{self, GroupOrder, GroupSummary, behind};
+use thalweg_operations::monitor::Status;
 
 use crate::connect::Connect;
 use crate::console::Console;
@@ -15,6 +16,12 @@ pub(crate) struct ListArgs {
     /// Only groups in this state; may be given several times
     #[arg(long = "state", value_enum, value_name = "STATE")]
     states: Vec<StateName>,
+    /// Only groups with this status, such as records-deleted, open-transaction or no-members; may be given several times
+    #[arg(long = "status", value_name = "STATUS", value_parser = groups::parse_status)]
+    statuses: Vec<Status>,
+    /// The order of the groups
+    #[arg(long, value_enum, value_name = "ORDER", default_value_t)]
+    sort: GroupOrder,
     #[command(flatten)]
     connect: Connect,
 }
@@ -46,13 +53,16 @@ impl From<StateName> for GroupState {
 impl ListArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let states: Vec<GroupState> = self.states.iter().map(|name| (*name).into()).collect();
-        let listing = groups::list(&self.connect.client()?.admin(), &states).await?;
+        let admin = self.connect.client()?.admin();
+        let listing = groups::list(&admin, &states, &self.statuses, self.sort).await?;
         if console.is_json() {
             console.json(&listing.items)?;
         } else if !listing.items.is_empty() {
             console.table(&table(&listing.items))?;
         } else if listing.gap.is_none() {
-            console.note(if states.is_empty() {
+            console.note(if !self.statuses.is_empty() {
+                "there are no groups with this status"
+            } else if states.is_empty() {
                 "there are no groups yet; `thalweg consume TOPIC --group NAME` creates one"
             } else {
                 "there are no groups in this state"
@@ -63,10 +73,18 @@ impl ListArgs {
 }
 
 fn table(groups: &[GroupSummary]) -> Table {
-    let mut table = Table::new(&["group", "state", "kind", "#members"]);
+    let mut table =
+        Table::new(&["group", "state", "?kind", "#members", "#lag", "#behind", "status"]);
     for it in groups {
-        let (state, kind) = (it.state.to_owned(), it.kind.to_owned());
-        table.row([it.group.clone(), state, kind, it.members.to_string()]);
+        table.row([
+            it.group.clone(),
+            it.state.to_owned(),
+            it.kind.to_owned(),
+            it.members.to_string(),
+            it.lag_records.map_or_else(|| "-".to_owned(), |lag| lag.to_string()),
+            behind(it.lag_ms.unwrap_or(-1)),
+            it.status.map_or("-", Status::name).to_owned(),
+        ]);
     }
     table
 }

@@ -96,11 +96,12 @@ impl To {
 impl ResetArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let planned = groups::plan_reset(&admin, &self.group, &self.topics, self.target()?).await?;
+        let mut planned =
+            groups::plan_reset(&admin, &self.group, &self.topics, self.target()?).await?;
         for warning in &planned.warnings {
             console.note(warning);
         }
-        let mut plan = planned.result;
+        let plan = &mut planned.result;
         if self.execute {
             plan.check_idle()?;
         }
@@ -110,14 +111,21 @@ impl ResetArgs {
         if self.execute {
             plan.execute(&admin).await?;
         }
+        let plan = &planned.result;
         if console.is_json() {
-            console.json(&plan)?;
+            console.json(&planned)?;
         } else {
-            console.table(&table(&plan))?;
+            console.table(&table(plan))?;
         }
-        if !self.execute {
-            // Print the table first, since the note refers to it.
-            console.flush()?;
+        // Print the table first, since the note refers to it.
+        console.flush()?;
+        if self.execute {
+            console.note(&format!(
+                "committed the new offsets of group {} in {}",
+                values::printable(&plan.group),
+                values::count(plan.partitions.len(), "partition")
+            ));
+        } else {
             console.note("nothing was changed: add --execute to set these offsets");
             if !plan.members.is_empty() {
                 console.note(&format!(

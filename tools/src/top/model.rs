@@ -98,7 +98,7 @@ impl Model {
     /// The members of the open group.
     pub(super) fn members(&self) -> Option<Page> {
         let Route::Group(name) = &self.route else { return None };
-        self.monitor.figures.group(name).map(pages::members)
+        self.monitor.figures.group(name).map(|group| pages::members(group))
     }
 
     /// Applies a key.
@@ -109,7 +109,7 @@ impl Model {
         match key {
             Key::Char('q') => self.has_quit = true,
             Key::Char('1') => self.go(Route::Topics, 2),
-            Key::Char('2') => self.go(Route::Groups, 3),
+            Key::Char('2') => self.go(Route::Groups, 1),
             Key::Char('3') => self.go(Route::Slowest, 4),
             Key::Char('4') => self.go(Route::Brokers, 3),
             Key::Char('5') => self.go(Route::Moves, 2),
@@ -184,7 +184,7 @@ impl Model {
     fn leave(&mut self) {
         match self.route {
             Route::Topic(_) => self.go(Route::Topics, 2),
-            Route::Group(_) => self.go(Route::Groups, 3),
+            Route::Group(_) => self.go(Route::Groups, 1),
             _ => self.filter.clear(),
         }
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use thalweg_client::DescribedMove;
-use thalweg_operations::monitor::{Figures, Followed, Group, Rate, Topic, short};
+use thalweg_operations::monitor::{Diagnosed, Figures, Followed, Group, Rate, Topic, short};
 use thalweg_operations::values;
 
 /// The value by which a cell is sorted.
@@ -198,21 +198,23 @@ pub(super) fn partitions(topic: &Topic) -> Page {
     page
 }
 
-/// Groups with their lag.
+/// Groups with their lag. The status sorts them by their trouble.
 pub(super) fn groups(figures: &Figures) -> Page {
     let mut page = page(&[
         ("group", 0),
-        ("state", 0),
+        ("status", 0),
         ("members", 7),
         ("lag", 7),
         ("behind", 8),
         ("trend/s", 8),
         ("commits/min", 11),
     ]);
-    page.rows.extend(figures.groups.iter().map(|it| {
+    let mut groups: Vec<&Diagnosed> = figures.groups.iter().collect();
+    groups.sort_by_key(|it| it.trouble());
+    page.rows.extend((0..).zip(groups).map(|(rank, it)| {
         let cells = vec![
             text(&it.group),
-            text(it.state),
+            Cell { text: it.status.name().to_owned(), key: Key::Number(rank) },
             number(it.members.len()),
             maybe(it.lag_records, number),
             maybe(it.lag_ms, behind),
@@ -251,7 +253,7 @@ pub(super) fn members(group: &Group) -> Page {
 }
 
 /// The partitions of one group, or of all of them.
-pub(super) fn followed<'a>(groups: impl Iterator<Item = &'a Group>) -> Page {
+pub(super) fn followed<'a>(groups: impl Iterator<Item = &'a Diagnosed>) -> Page {
     let mut page = page(&[
         ("group", 0),
         ("topic", 0),
@@ -260,6 +262,7 @@ pub(super) fn followed<'a>(groups: impl Iterator<Item = &'a Group>) -> Page {
         ("behind", 8),
         ("trend/s", 8),
         ("owner", 0),
+        ("note", 0),
     ]);
     for group in groups {
         page.rows.extend(group.partitions.iter().map(|it: &Followed| {
@@ -271,6 +274,7 @@ pub(super) fn followed<'a>(groups: impl Iterator<Item = &'a Group>) -> Page {
                 maybe(it.lag_ms, behind),
                 maybe(it.lag_trend, rate(Rate::signed)),
                 text(it.owner.as_deref().unwrap_or("-")),
+                text(&it.findings.note()),
             ];
             (format!("{}/{}/{}", group.group, it.topic, it.partition), cells)
         }));

@@ -9,6 +9,7 @@ use thalweg_client::{
     GroupEpoch, GroupKind, GroupState, LeaderEpoch, MissingShard, Offset, PartitionIndex, TopicId,
 };
 use thalweg_operations::monitor::{RoundResult, Sample, unknown};
+use thalweg_operations::transactions::Holds;
 use thalweg_protocol::native::{ApiError, BalancerState, DescribeMovesResponse, DescribedMove};
 
 use super::model::{Key, Model, Route};
@@ -51,6 +52,7 @@ fn sample(at: u64, topics: Vec<DescribedTopic>) -> Sample {
         topics,
         groups: Ok(Vec::new()),
         groups_unknown: Vec::new(),
+        holds: Holds::default(),
         moves: None,
     }
 }

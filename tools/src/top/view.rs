@@ -121,7 +121,10 @@ fn route_line(model: &Model) -> Line<'static> {
         Route::Brokers => " 1 topics   2 groups   3 slowest  [4 brokers]  5 moves ".to_owned(),
         Route::Moves => " 1 topics   2 groups   3 slowest   4 brokers  [5 moves]".to_owned(),
         Route::Topic(name) => format!("topic {name}"),
-        Route::Group(name) => format!("group {name}"),
+        Route::Group(name) => match model.monitor.figures.group(name) {
+            Some(group) => format!("group {name}   {}", group.diagnosis),
+            None => format!("group {name}"),
+        },
     };
     let filter =
         if model.filter.is_empty() { String::new() } else { format!("   filter {}", model.filter) };

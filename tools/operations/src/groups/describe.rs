@@ -1,11 +1,23 @@
-//! The description of a group in JSON.
+//! Describes and diagnoses a group.
+
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset};
+use thalweg_client::{Admin, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset};
 
 use super::lag::Lag;
 use super::show;
+use crate::monitor::{Diagnosed, Findings, Followed, Status};
+use crate::transactions::Holds;
+
+/// The time for finding open transactions. A description is useful without them.
+pub(super) const HOLDS_MAX: Duration = Duration::from_secs(5);
+
+/// Diagnoses a group by its description, and by the transactions that are open in its partitions.
+pub async fn diagnose(admin: &Admin, group: &DescribedGroup) -> Diagnosed {
+    Diagnosed::once(group, &Holds::find(admin, std::slice::from_ref(group), HOLDS_MAX).await)
+}
 
 /// A group with its members and its offsets.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -13,6 +25,9 @@ pub struct GroupDescription {
     pub group: String,
     /// `empty`, `assigning`, `reconciling` or `stable`.
     pub state: &'static str,
+    pub status: Status,
+    /// The status as a sentence for people.
+    pub diagnosis: String,
     pub kind: &'static str,
     pub assignor: String,
     pub epoch: i32,
@@ -62,6 +77,8 @@ pub struct GroupPartition {
     pub log_end: Option<i64>,
     pub lag_records: Option<i64>,
     pub lag_ms: Option<i64>,
+    #[serde(flatten)]
+    pub findings: Findings,
     /// The member's id.
     pub owner: Option<String>,
     /// Milliseconds since 1970.
@@ -70,14 +87,14 @@ pub struct GroupPartition {
 }
 
 impl GroupDescription {
-    pub fn of(group: DescribedGroup) -> Self {
+    pub fn of(group: DescribedGroup, diagnosed: &Diagnosed) -> Self {
         let lag = Lag::of(&group);
-        let mut partitions = Vec::new();
-        for topic in &group.offsets {
-            partitions.extend(topic.partitions.iter().map(|it| shown_partition(&topic.name, it)));
-        }
+        let offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
+        let partitions = offsets.zip(&diagnosed.partitions).map(shown_partition).collect();
         Self {
             state: show::state(group.state),
+            status: diagnosed.status,
+            diagnosis: diagnosed.diagnosis.clone(),
             kind: show::kind(group.kind),
             epoch: group.epoch.get(),
             rebalances: group.rebalances,
@@ -114,10 +131,10 @@ fn shown_topic(topic: AssignedTopic) -> TopicPartitions {
     TopicPartitions { topic: topic.name, partitions }
 }
 
-fn shown_partition(topic: &str, it: &DescribedOffset) -> GroupPartition {
+fn shown_partition((it, followed): (&DescribedOffset, &Followed)) -> GroupPartition {
     let known = |number: i64| (number >= 0).then_some(number);
     GroupPartition {
-        topic: topic.to_owned(),
+        topic: followed.topic.clone(),
         partition: it.partition.get(),
         committed: known(it.committed.get()),
         log_start: known(it.log_start.get()),
@@ -125,6 +142,7 @@ fn shown_partition(topic: &str, it: &DescribedOffset) -> GroupPartition {
         log_end: known(it.high_watermark.get()),
         lag_records: known(it.lag_records),
         lag_ms: known(it.lag_ms),
+        findings: followed.findings.clone(),
         owner: (!it.owner.is_empty()).then(|| it.owner.clone()),
         committed_at: known(it.commit_time.get()),
         metadata: it.metadata.clone(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use thalweg_client::DescribedGroup;
 
 use super::offsets::topics;
-use crate::values::{self, grouped};
+use crate::values;
 
 /// The lag of a group in all partitions that it reads.
 #[derive(Clone, Copy, Debug)]
@@ -37,13 +37,15 @@ impl Lag {
 
 impl fmt::Display for Lag {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let records = grouped(self.records);
+        let records = values::count(self.records, "record");
         if self.unknown > 0 {
             let (unknown, all) = (self.unknown, values::count(self.partitions, "partition"));
-            return write!(out, "lag at least {records} records; not known for {unknown} of {all}");
+            return write!(out, "lag at least {records}; not known for {unknown} of {all}");
         }
-        write!(out, "lag {records} records")?;
-        self.ms.map_or(Ok(()), |ms| write!(out, ", {} behind", behind(ms)))
+        write!(out, "lag {records}")?;
+        // Producers choose the timestamps, so the age may be far more than the group's delay.
+        let age = self.ms.filter(|_| self.records > 0).map(behind);
+        age.map_or(Ok(()), |age| write!(out, "; the oldest has a timestamp of {age} ago"))
     }
 }
 
@@ -98,7 +100,11 @@ mod tests {
 
     #[test]
     fn unknown_lag_is_never_zero() {
-        assert_eq!(said(&[(5, 0, 0), (-1, 3, 2000)]), "lag 3 records, 2.0 s behind");
+        assert_eq!(
+            said(&[(5, 0, 0), (-1, 3, 2000)]),
+            "lag 3 records; the oldest has a timestamp of 2.0 s ago"
+        );
+        assert_eq!(said(&[(5, 0, 0)]), "lag 0 records");
         assert_eq!(said(&[(5, 0, 0), (7, 3, -1)]), "lag 3 records");
         let unknown = said(&[(5, 2, 10), (7, -1, -1)]);
         assert_eq!(unknown, "lag at least 2 records; not known for 1 of 2 partitions");

@@ -1,14 +1,22 @@
-//! Lists groups.
+//! Lists groups with their lag and their status.
 
+use clap::ValueEnum;
 use schemars::JsonSchema;
-use serde::Serialize;
-use thalweg_client::{Admin, GroupState};
+use serde::{Deserialize, Serialize};
+use thalweg_client::{Admin, DescribedGroup, GroupState, ListedGroup};
 
+use super::describe::HOLDS_MAX;
+use super::lag::Lag;
 use super::show;
 use crate::failure::Failure;
+use crate::monitor::{Diagnosed, Status};
 use crate::results::Listing;
+use crate::transactions::Holds;
 
-/// A group in a list.
+/// The most groups that one request describes, so that its response stays small.
+const DESCRIBED_MAX: usize = 100;
+
+/// A group in a list. Status and lag are null if the user may list the group, but not describe it.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct GroupSummary {
     pub group: String,
@@ -17,18 +25,77 @@ pub struct GroupSummary {
     /// `consumer` or `classic`.
     pub kind: &'static str,
     pub members: u32,
+    pub status: Option<Status>,
+    /// The lag of all partitions together; null unless it is known for every partition.
+    pub lag_records: Option<i64>,
+    /// The largest lag of any partition in milliseconds; null unless it is known for every partition.
+    pub lag_ms: Option<i64>,
 }
 
-/// The groups that the user may see, by name: those in one of the `states`, or all groups if no state is given.
-pub async fn list(admin: &Admin, states: &[GroupState]) -> Result<Listing<GroupSummary>, Failure> {
+/// The order of a list of groups.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+pub enum GroupOrder {
+    #[default]
+    Name,
+    /// The gravest status first, then the largest lag
+    Trouble,
+}
+
+/// The groups that the user may see: those in one of the `states` and with one of the `statuses`. An empty list selects
+/// all groups. A group whose status is not known may have any status, so it is always listed.
+pub async fn list(
+    admin: &Admin,
+    states: &[GroupState],
+    statuses: &[Status],
+    order: GroupOrder,
+) -> Result<Listing<GroupSummary>, Failure> {
     let listing = admin.list_groups(states).await?;
-    let groups = listing.groups.into_iter().map(|it| GroupSummary {
-        group: it.group,
-        state: show::state(it.state),
-        kind: show::kind(it.kind),
-        members: it.members,
-    });
-    Ok(Listing::new(groups.collect(), "groups", &listing.missing))
+    let names: Vec<String> = listing.groups.iter().map(|it| it.group.clone()).collect();
+    let mut described = Vec::new();
+    for names in names.chunks(DESCRIBED_MAX) {
+        described.extend(admin.describe_groups(names).await?);
+    }
+    let holds = Holds::find(admin, &described, HOLDS_MAX).await;
+    let mut groups = Vec::new();
+    for (listed, group) in listing.groups.into_iter().zip(&described) {
+        let diagnosed = group.error.is_none().then(|| Diagnosed::once(group, &holds));
+        let status = diagnosed.as_ref().map(|it| it.status);
+        if statuses.is_empty() || status.is_none_or(|status| statuses.contains(&status)) {
+            groups.push((diagnosed.map(|it| it.trouble()), summary(listed, group, status)));
+        }
+    }
+    if order == GroupOrder::Trouble {
+        groups.sort_by_key(|(trouble, _)| (trouble.is_none(), *trouble));
+    }
+    let groups = groups.into_iter().map(|(_, summary)| summary).collect();
+    Ok(Listing::new(groups, "groups", &listing.missing))
+}
+
+fn summary(listed: ListedGroup, group: &DescribedGroup, status: Option<Status>) -> GroupSummary {
+    let lag = group.error.is_none().then(|| Lag::of(group)).filter(|lag| lag.unknown == 0);
+    GroupSummary {
+        group: listed.group,
+        state: show::state(listed.state),
+        kind: show::kind(listed.kind),
+        members: listed.members,
+        status,
+        lag_records: lag.map(|lag| lag.records),
+        lag_ms: lag.and_then(|lag| lag.ms),
+    }
+}
+
+/// The status with this name, if a list can show it.
+pub fn parse_status(name: &str) -> Result<Status, String> {
+    let possible = Status::ALL.into_iter().filter(|status| !status.needs_history());
+    let names = possible.map(Status::name).collect::<Vec<_>>().join(", ");
+    match name.parse::<Status>() {
+        Ok(status) if status.needs_history() => Err(format!(
+            "only `thalweg top` and the console watch groups long enough to find {name}; expected one of {names}"
+        )),
+        parsed => parsed.map_err(|_| format!("expected one of {names}")),
+    }
 }
 
 /// The state with this name.

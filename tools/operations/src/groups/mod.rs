@@ -13,9 +13,9 @@ mod show;
 
 pub use change::{GroupDone, OffsetDeletion, commit, delete};
 pub use csv::{parse_offsets, print_offsets};
-pub use describe::{GroupDescription, GroupMember, GroupPartition, TopicPartitions};
+pub use describe::{GroupDescription, GroupMember, GroupPartition, TopicPartitions, diagnose};
 pub use lag::{Lag, behind};
-pub use list::{GroupSummary, list, parse_state};
+pub use list::{GroupOrder, GroupSummary, list, parse_state, parse_status};
 pub use offsets::{Offsets, committed, offsets};
 pub use position::{moment, offset, shift};
 pub use reset::{ResetPartition, ResetPlan, ResetTarget, plan_reset};

@@ -17,6 +17,7 @@ use super::show;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::results::Warned;
+use crate::values::printable;
 use crate::wording::RESET_TOPIC;
 
 /// The number of partitions whose offsets are looked up at a time.
@@ -149,11 +150,17 @@ pub async fn plan_reset(
     let warnings = deleted.iter().map(|topic| {
         format!("warning: topic {topic} does not exist: the file's offsets for it are left out")
     });
+    let creation = described.is_none().then(|| {
+        format!(
+            "warning: there is no group {} yet, so this reset creates it; `thalweg group list` shows the groups",
+            printable(group)
+        )
+    });
     let former = described.as_ref().map(committed).unwrap_or_default();
     let members = described.map(|it| it.members).unwrap_or_default();
     let result =
         ResetPlan { group: group.to_owned(), executed: false, partitions, members, former };
-    Ok(Warned { result, warnings: warnings.collect() })
+    Ok(Warned { result, warnings: warnings.chain(creation).collect() })
 }
 
 /// The new position of each partition.

@@ -48,8 +48,14 @@ impl Names {
     }
 }
 
+/// Keeps the start of the id's random part. The ids of Kafka's classic members have the client's name before a UUID.
 fn short(id: &str) -> &str {
-    id.char_indices().nth(SHORT_CHARS).map_or(id, |(at, _)| id.get(..at).unwrap_or(id))
+    const UUID_PARTS: [usize; 5] = [12, 4, 4, 4, 8];
+    const UUID_BYTES: usize = 36;
+    let has_uuid = id.rsplit('-').map(str::len).take(UUID_PARTS.len()).eq(UUID_PARTS);
+    let (_, random) = id.split_at(if has_uuid { id.len() - UUID_BYTES } else { 0 });
+    let rest = random.char_indices().nth(SHORT_CHARS).map_or(0, |(at, _)| random.len() - at);
+    id.split_at(id.len() - rest).0
 }
 
 /// Lists members in a sentence, with client and host.
@@ -83,4 +89,19 @@ pub fn owns(member: &DescribedMember) -> String {
     };
     let (owned, target) = (listed(&member.owned), listed(&member.target));
     if owned == target { owned } else { format!("{owned} -> {target}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_name_keeps_a_random_part() {
+        let uuid = "815ae923-0c1d-4e2f-9a3b-5c6d7e8f9a0b";
+        for client in ["", "rdkafka-", "consumer-billing-1-", "zähler-"] {
+            assert_eq!(short(&format!("{client}{uuid}")), format!("{client}815ae923"));
+        }
+        assert_eq!(short("hQx3-Zk0TJ2m9bWc1dE5fg"), "hQx3-Zk0");
+        assert_eq!(short("äöü"), "äöü");
+    }
 }

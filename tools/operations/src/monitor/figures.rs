@@ -3,13 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use thalweg_client::{
-    DescribedBroker, DescribedGroup, DescribedMember, DescribedOffset, DescribedPartition,
-    DescribedTopic, Moves, TopicId,
-};
+use thalweg_client::{DescribedBroker, DescribedPartition, DescribedTopic, Moves};
 
+use super::diagnosis::Diagnosed;
 use super::history::History;
-use super::rate::Rate;
+use super::rate::{Rate, sum};
 use super::sample::Sample;
 use crate::broker_state::{BrokerState, ShownState, directory_trouble};
 
@@ -30,7 +28,7 @@ pub struct Figures {
     pub moves: Option<Moves>,
     pub brokers: Vec<Broker>,
     pub topics: Vec<Topic>,
-    pub groups: Vec<Group>,
+    pub groups: Vec<Diagnosed>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -99,75 +97,11 @@ pub struct Partition {
     pub trouble: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-pub struct Group {
-    pub group: String,
-    pub state: &'static str,
-    pub lag_records: Option<i64>,
-    /// The age of the next unread record in the partition with the largest lag.
-    pub lag_ms: Option<i64>,
-    /// Growth of the lag in records per second.
-    pub lag_trend: Option<Rate>,
-    #[serde(skip)]
-    pub written_per_second: Option<Rate>,
-    #[serde(skip)]
-    pub read_per_second: Option<Rate>,
-    pub commits_per_minute: u64,
-    pub rebalances: u64,
-    pub members: Vec<Member>,
-    pub partitions: Vec<Followed>,
-}
-
-impl Group {
-    /// The greatest known age of an unread record. A coordinator knows the ages only in the partitions that it leads.
-    pub fn age_ms(&self) -> Option<i64> {
-        self.lag_ms.filter(|ms| *ms > 0 || self.lag_records == Some(0))
-    }
-
-    /// The time in which the unread records would be written at the present rate.
-    pub fn estimated_age_ms(&self) -> Option<i64> {
-        self.lag_records?.saturating_mul(10_000).checked_div(self.written_per_second?.tenths())
-    }
-}
-
-#[derive(Debug, Serialize)]
-pub struct Member {
-    pub member: String,
-    pub client: String,
-    pub host: String,
-    pub epoch: i32,
-    pub heartbeat_age_ms: u64,
-    pub partitions_owned: usize,
-    /// Partitions that it will own once other members have released them.
-    pub partitions_target: usize,
-}
-
-/// A partition as one group reads it.
-#[derive(Debug, Serialize)]
-pub struct Followed {
-    pub topic: String,
-    pub partition: i32,
-    pub committed: Option<i64>,
-    pub high_watermark: Option<i64>,
-    pub lag_records: Option<i64>,
-    pub lag_ms: Option<i64>,
-    pub lag_trend: Option<Rate>,
-    #[serde(skip)]
-    pub written_per_second: Option<Rate>,
-    #[serde(skip)]
-    pub read_per_second: Option<Rate>,
-    /// The time for which the partition has had an owner, unread records and the same committed offset.
-    #[serde(skip)]
-    pub stalled_ms: Option<i64>,
-    /// The instance name of the member, or else its id.
-    pub owner: Option<String>,
-}
-
 impl Figures {
     /// Computes the figures. `seen` contains every broker that has ever answered, by id.
     pub(super) fn of(
         sample: &Sample,
-        groups: &[DescribedGroup],
+        groups: Vec<Diagnosed>,
         seen: &BTreeMap<i32, DescribedBroker>,
         history: &History,
     ) -> Self {
@@ -184,7 +118,7 @@ impl Figures {
             moves: sample.moves.clone(),
             brokers: seen.values().map(|it| broker(it, sample, &topics)).collect(),
             topics,
-            groups: groups.iter().map(|it| group(it, history)).collect(),
+            groups,
         }
     }
 
@@ -192,7 +126,7 @@ impl Figures {
         self.topics.iter().find(|it| it.topic == name)
     }
 
-    pub fn group(&self, name: &str) -> Option<&Group> {
+    pub fn group(&self, name: &str) -> Option<&Diagnosed> {
         self.groups.iter().find(|it| it.group == name)
     }
 
@@ -222,11 +156,6 @@ impl Figures {
     pub fn bytes_per_second(&self) -> Option<Rate> {
         sum(self.topics.iter().map(|it| it.bytes_per_second))
     }
-}
-
-/// The sum of the known values; `None` if there are none.
-fn sum(rates: impl Iterator<Item = Option<Rate>>) -> Option<Rate> {
-    rates.flatten().fold(None, |sum, one| Some(sum.unwrap_or_default() + one))
 }
 
 fn broker(it: &DescribedBroker, sample: &Sample, topics: &[Topic]) -> Broker {
@@ -294,76 +223,4 @@ fn partition(topic: &DescribedTopic, it: &DescribedPartition, history: &History)
         trouble: error.clone(),
         error,
     }
-}
-
-fn group(it: &DescribedGroup, history: &History) -> Group {
-    let partitions: Vec<Followed> = it
-        .offsets
-        .iter()
-        .flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
-        .map(|(topic, one)| followed(it, (topic.topic, &topic.name), one, history))
-        .collect();
-    let known = |lags: Vec<i64>| (!lags.is_empty()).then_some(lags);
-    let records = known(partitions.iter().filter_map(|it| it.lag_records).collect());
-    Group {
-        group: it.group.clone(),
-        state: it.state.name(),
-        lag_records: records.map(|lags| lags.iter().sum()),
-        lag_ms: partitions.iter().filter_map(|it| it.lag_ms).max(),
-        lag_trend: sum(partitions.iter().map(|it| it.lag_trend)),
-        written_per_second: sum(partitions.iter().map(|it| it.written_per_second)),
-        read_per_second: sum(partitions.iter().map(|it| it.read_per_second)),
-        commits_per_minute: it.commits_per_minute,
-        rebalances: it.rebalances,
-        members: it.members.iter().map(member).collect(),
-        partitions,
-    }
-}
-
-fn member(it: &DescribedMember) -> Member {
-    let count = |topics: &[thalweg_client::AssignedTopic]| {
-        topics.iter().map(|topic| topic.partitions.len()).sum()
-    };
-    Member {
-        member: name(it),
-        client: it.client_name.clone(),
-        host: it.host.clone(),
-        epoch: it.epoch.get(),
-        heartbeat_age_ms: it.heartbeat_age_ms,
-        partitions_owned: count(&it.owned),
-        partitions_target: count(&it.target),
-    }
-}
-
-/// The instance name of a static member; for others the member id.
-fn name(member: &DescribedMember) -> String {
-    member.instance.clone().unwrap_or_else(|| member.member.clone())
-}
-
-fn followed(
-    group: &DescribedGroup,
-    (topic, topic_name): (TopicId, &str),
-    it: &DescribedOffset,
-    history: &History,
-) -> Followed {
-    let known = |number: i64| (number >= 0).then_some(number);
-    let owner = group.members.iter().find(|member| member.member == it.owner).map(name);
-    let progress = history.progress(group, topic, it.partition);
-    Followed {
-        topic: topic_name.to_owned(),
-        partition: it.partition.get(),
-        committed: known(it.committed.get()),
-        high_watermark: known(it.high_watermark.get()),
-        lag_records: known(it.lag_records),
-        lag_ms: known(it.lag_ms),
-        lag_trend: progress.map(|it| it.lag),
-        written_per_second: progress.map(|it| it.written),
-        read_per_second: progress.map(|it| it.read),
-        stalled_ms: history.stalled_ms(group, topic, it.partition),
-        owner: owner.or_else(|| known_name(&it.owner)),
-    }
-}
-
-fn known_name(owner: &str) -> Option<String> {
-    (!owner.is_empty()).then(|| owner.to_owned())
 }

@@ -7,6 +7,7 @@ use thalweg_client::{DescribedGroup, DescribedTopic, PartitionIndex, TopicId};
 
 use super::rate::Rate;
 use super::sample::Sample;
+use super::trend::Trend;
 
 /// Maximum number of samples that are kept, even with a very short interval.
 const SNAPSHOTS_MAX: usize = 16;
@@ -45,11 +46,13 @@ pub(super) struct History {
     /// The period over which rates are computed.
     window: Duration,
     snapshots: VecDeque<CounterSnapshot>,
+    /// By group. A trend needs older samples than the window has.
+    trends: BTreeMap<String, Trend>,
 }
 
 impl History {
     pub(super) const fn new(window: Duration) -> Self {
-        Self { window, snapshots: VecDeque::new() }
+        Self { window, snapshots: VecDeque::new(), trends: BTreeMap::new() }
     }
 
     /// Adds a sample and drops those older than the window.
@@ -61,8 +64,13 @@ impl History {
                 snapshot.logs.insert((topic.id, it.partition), counters);
             }
         }
+        let mut trends = std::mem::take(&mut self.trends);
         for group in sample.groups.iter().flatten() {
-            snapshot.positions.insert(group.group.clone(), self.positions(group, sample.at));
+            let positions = self.positions(group, sample.at);
+            let mut trend = trends.remove(&group.group).unwrap_or_default();
+            trend.add(sample.at, positions.values().map(|it| it.lag_records).sum());
+            self.trends.insert(group.group.clone(), trend);
+            snapshot.positions.insert(group.group.clone(), positions);
         }
         self.snapshots.push_back(snapshot);
         // Keep the oldest sample until the next one is old enough to cover the window.
@@ -96,6 +104,7 @@ impl History {
     /// Drops all samples after an outage: a rate across it would not describe the present.
     pub(super) fn clear(&mut self) {
         self.snapshots.clear();
+        self.trends.clear();
     }
 
     /// Records and bytes per second into a partition; `None` before the second sample.
@@ -125,6 +134,10 @@ impl History {
             read: Rate::of((written - growth).max(0), time),
             lag: Rate::of(growth, time),
         })
+    }
+
+    pub(super) fn steady_trend(&self, group: &DescribedGroup) -> Option<Rate> {
+        self.trends.get(&group.group)?.rate()
     }
 
     pub(super) fn stalled_ms(

@@ -1,19 +1,27 @@
 //! Watches a cluster for `thalweg top` and the console: samples, the figures of one moment, and their course over time.
+//! The diagnosis of a group is here too, because it rests on these figures.
 //!
 //! Only `poll` sends requests. All other parts are pure: they get samples and the time as arguments. Never changes anything in
 //! the cluster.
 
+mod diagnosis;
 mod figures;
+mod group;
 mod history;
 pub mod poll;
 mod rate;
 mod sample;
 mod state;
+mod status;
 mod timeline;
+mod trend;
 pub mod unknown;
 
-pub use figures::{Broker, Figures, Followed, Group, Member, Partition, Topic};
+pub use diagnosis::Diagnosed;
+pub use figures::{Broker, Figures, Partition, Topic};
+pub use group::{Findings, Followed, Group, Member};
 pub use rate::{Rate, short};
 pub use sample::{RoundResult, Sample};
 pub use state::Monitor;
+pub use status::{Severity, Status};
 pub use timeline::{Metric, Series, Timeline, Unit};

@@ -13,12 +13,16 @@ use super::sample::{RoundResult, Sample};
 use super::unknown::{self, Unknown};
 use crate::clock::Started;
 use crate::failure::Failure;
+use crate::transactions::Holds;
 
 /// The time for the groups while a broker is silent or sick. It may be their coordinator, and must not delay the other figures.
 const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 
 /// The time for the moves. Their progress comes from the controller, which must not delay the other figures either.
 const MOVES_MAX: Duration = Duration::from_secs(1);
+
+/// The time for open transactions, whose coordinator may be loading.
+const HOLDS_MAX: Duration = Duration::from_secs(1);
 
 /// The subject of a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,15 +93,9 @@ async fn sample(admin: &Admin, scope: Scope, started: Started) -> Result<Sample,
         Ok((groups, unknown)) => (Ok(groups), unknown),
         Err(reason) => (Err(reason), Vec::new()),
     };
-    Ok(Sample {
-        cluster,
-        silent,
-        topics: topics?,
-        groups,
-        groups_unknown,
-        moves,
-        at: started.elapsed(),
-    })
+    let at = started.elapsed();
+    let holds = Holds::find(&admin, groups.as_deref().unwrap_or_default(), HOLDS_MAX).await;
+    Ok(Sample { cluster, silent, topics: topics?, groups, groups_unknown, holds, moves, at })
 }
 
 const fn unknown_cluster() -> ClusterDescription {

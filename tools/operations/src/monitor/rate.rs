@@ -98,6 +98,11 @@ pub fn short(number: i64) -> String {
     }
 }
 
+/// The sum of the known values; `None` if there are none.
+pub(super) fn sum(rates: impl Iterator<Item = Option<Rate>>) -> Option<Rate> {
+    rates.flatten().fold(None, |sum, one| Some(sum.unwrap_or_default() + one))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

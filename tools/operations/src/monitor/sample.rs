@@ -5,6 +5,7 @@ use std::time::Duration;
 use thalweg_client::{BrokerId, ClusterDescription, DescribedGroup, DescribedTopic, Moves};
 
 use super::unknown::Unknown;
+use crate::transactions::Holds;
 
 /// The responses of one round of requests.
 #[derive(Clone, Debug)]
@@ -19,6 +20,8 @@ pub struct Sample {
     pub groups: Result<Vec<DescribedGroup>, String>,
     /// The groups and shards that are missing, and why.
     pub groups_unknown: Vec<Unknown>,
+    /// The open transactions before which these groups stand.
+    pub holds: Holds,
     /// `None` if the brokers cannot describe moves, or do not do so in time.
     pub moves: Option<Moves>,
 }

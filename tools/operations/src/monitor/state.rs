@@ -6,10 +6,13 @@ use std::time::Duration;
 
 use thalweg_client::{DescribedBroker, DescribedGroup};
 
+use super::diagnosis::Diagnosed;
 use super::figures::Figures;
+use super::group::Group;
 use super::history::History;
 use super::sample::{RoundResult, Sample};
 use super::unknown;
+use crate::transactions::Holds;
 
 /// The newest figures. While no broker answers, the last figures stay, and `silence` marks them as old.
 #[derive(Debug)]
@@ -26,6 +29,7 @@ pub struct Monitor {
     history: History,
     brokers: BTreeMap<i32, DescribedBroker>,
     groups: Vec<DescribedGroup>,
+    holds: Holds,
 }
 
 impl Monitor {
@@ -40,6 +44,7 @@ impl Monitor {
             history: History::new(window),
             brokers: BTreeMap::new(),
             groups: Vec::new(),
+            holds: Holds::default(),
         }
     }
 
@@ -68,9 +73,11 @@ impl Monitor {
         };
         self.has_old_groups = sample.groups.is_err();
         if let Ok(groups) = &mut sample.groups {
-            self.groups = std::mem::take(groups);
+            (self.groups, self.holds) = (std::mem::take(groups), std::mem::take(&mut sample.holds));
         }
-        self.figures = Arc::new(Figures::of(&sample, &self.groups, &self.brokers, &self.history));
+        let diagnosed = |it| Diagnosed::of(Group::of(it, &self.holds, &self.history));
+        let groups = self.groups.iter().map(diagnosed).collect();
+        self.figures = Arc::new(Figures::of(&sample, groups, &self.brokers, &self.history));
         (self.sampled_at, self.silence) = (Some(sample.at), None);
     }
 }

@@ -1,7 +1,9 @@
-//! Lists transactional ids with their open transactions.
+//! Lists transactional ids with their open transactions, and finds those that hold groups back.
 
+mod holds;
 mod list;
 mod shown;
 
+pub use holds::Holds;
 pub use list::list;
 pub use shown::{Ends, ShownTransaction, TransactionPartition};

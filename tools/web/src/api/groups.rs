@@ -4,7 +4,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use thalweg_operations::groups::{self, GroupDescription, GroupDone, GroupSummary};
+use thalweg_operations::groups::{self, GroupDescription, GroupDone, GroupOrder, GroupSummary};
 
 use super::parameters::{NoParameters, parsed};
 use crate::caller::Caller;
@@ -15,11 +15,14 @@ use crate::route::Route;
 pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::get("/v1/groups", list)
-            .named("listGroups", "List all groups")
-            .query::<States>()
+            .named("listGroups", "List all groups, with their status and lag")
+            .query::<Selection>()
             .response::<Vec<GroupSummary>>(StatusCode::OK),
         Route::get("/v1/groups/{group}", describe)
-            .named("describeGroup", "Show members, their partitions, and the lag of a group")
+            .named(
+                "describeGroup",
+                "Show members, their partitions, the lag of a group, and its cause",
+            )
             .response::<GroupDescription>(StatusCode::OK),
         Route::delete("/v1/groups/{group}", delete)
             .named("deleteGroup", "Delete a group without members, with all its offsets")
@@ -28,20 +31,31 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct States {
+struct Selection {
     /// Only groups in one of these states.
     #[serde(default)]
     #[schemars(inner(pattern(r"^(empty|assigning|reconciling|stable)$")))]
     state: Vec<String>,
+    /// Only groups with one of these statuses.
+    #[serde(default)]
+    #[schemars(inner(pattern(
+        r"^(records-deleted|beyond-end|no-leader|open-transaction|no-members|rebalancing|behind|keeping-up|caught-up|no-offsets)$"
+    )))]
+    status: Vec<String>,
+    /// The order of the groups; by default `name`.
+    sort: Option<GroupOrder>,
 }
 
 async fn list(
     caller: Caller,
-    Query(wanted): Query<States>,
+    Query(wanted): Query<Selection>,
 ) -> Result<Json<Vec<GroupSummary>>, HttpError> {
     let states = wanted.state.iter().map(|name| parsed("state", name, groups::parse_state));
     let states = states.collect::<Result<Vec<_>, _>>()?;
-    let listing = groups::list(&caller.client().admin(), &states).await?;
+    let statuses = wanted.status.iter().map(|name| parsed("status", name, groups::parse_status));
+    let statuses = statuses.collect::<Result<Vec<_>, _>>()?;
+    let (admin, order) = (caller.client().admin(), wanted.sort.unwrap_or_default());
+    let listing = groups::list(&admin, &states, &statuses, order).await?;
     listing.check()?;
     Ok(Json(listing.items))
 }
@@ -51,7 +65,10 @@ async fn describe(
     Path(group): Path<String>,
     _: Query<NoParameters>,
 ) -> Result<Json<GroupDescription>, HttpError> {
-    Ok(Json(GroupDescription::of(caller.client().admin().describe_group(&group).await?)))
+    let admin = caller.client().admin();
+    let group = admin.describe_group(&group).await?;
+    let diagnosed = groups::diagnose(&admin, &group).await;
+    Ok(Json(GroupDescription::of(group, &diagnosed)))
 }
 
 async fn delete(

@@ -8,7 +8,7 @@ use thalweg_client::{Offset, PartitionIndex, ResetTo, StartAt};
 use thalweg_operations::groups::{
     self, GroupDone, OffsetDeletion, Offsets, ResetPlan, ResetTarget, TopicScope,
 };
-use thalweg_operations::values;
+use thalweg_operations::{Warned, values};
 
 use super::parameters::{NoParameters, parsed};
 use crate::caller::Caller;
@@ -21,7 +21,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::post("/v1/groups/{group}/reset", reset)
             .named("resetGroup", "Show the offsets after a reset, and with `execute` commit them")
             .query::<Reset>()
-            .response::<ResetPlan>(StatusCode::OK)
+            .response::<Warned<ResetPlan>>(StatusCode::OK)
             .changes_if("execute"),
         Route::put("/v1/groups/{group}/offsets", commit)
             .named("commitOffsets", "Commit offsets for a group without members")
@@ -96,14 +96,14 @@ async fn reset(
     Path(group): Path<String>,
     Query(reset): Query<Reset>,
     JsonBody(NoParameters {}): JsonBody<NoParameters>,
-) -> Result<Json<ResetPlan>, HttpError> {
+) -> Result<Json<Warned<ResetPlan>>, HttpError> {
     let (scopes, target) = (scopes(&reset.topic)?, ResetTarget::Everywhere(reset.position()?));
     let admin = caller.client().admin();
-    let mut plan = groups::plan_reset(&admin, &group, &scopes, target).await?.result;
+    let mut planned = groups::plan_reset(&admin, &group, &scopes, target).await?;
     if reset.execute {
-        plan.execute(&admin).await?;
+        planned.result.execute(&admin).await?;
     }
-    Ok(Json(plan))
+    Ok(Json(planned))
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_operations::monitor::{Group, Metric};
+use thalweg_operations::monitor::{Diagnosed, Group, Metric, Status};
 use thalweg_operations::values::{count, grouped};
 
-use super::group;
 use super::ui::{self, Listing, Page, Paging, Section, Tone, links};
 use super::viewer::Viewer;
+use super::{form, group};
+use crate::error::HttpError;
 use crate::extract::Query;
 use crate::route::Route;
 
@@ -23,6 +24,7 @@ pub(super) fn routes() -> Vec<Route> {
 #[serde(default)]
 struct Parameters {
     q: String,
+    status: String,
     sort: Option<Sort>,
     page: Option<usize>,
 }
@@ -30,6 +32,7 @@ struct Parameters {
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Sort {
+    Trouble,
     Name,
     Members,
     Read,
@@ -41,6 +44,7 @@ pub(super) enum Sort {
 impl Sort {
     const fn name(self) -> &'static str {
         match self {
+            Self::Trouble => "trouble",
             Self::Name => "name",
             Self::Members => "members",
             Self::Read => "read",
@@ -49,9 +53,10 @@ impl Sort {
         }
     }
 
-    pub(super) fn apply(self, groups: &mut [&Group]) {
+    pub(super) fn apply(self, groups: &mut [&Diagnosed]) {
         groups.sort_unstable_by_key(|it| &it.group);
         match self {
+            Self::Trouble => groups.sort_by_key(|it| it.trouble()),
             Self::Name => {}
             Self::Members => groups.sort_by_key(|it| Reverse(it.members.len())),
             Self::Read => groups.sort_by_key(|it| Reverse(it.read_per_second)),
@@ -64,19 +69,22 @@ impl Sort {
 /// Coarse, so that groups which are behind only until their next commit keep their places. An unknown age counts as high.
 fn urgency(group: &Group) -> i64 {
     let unknown = if group.partitions.is_empty() { 0 } else { i64::MAX };
-    group.age_ms().or_else(|| group.estimated_age_ms()).unwrap_or(unknown) / 10_000
+    group.age_ms().unwrap_or(unknown) / 10_000
 }
 
-async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
-    let (snapshot, sort) = (&viewer.snapshot, query.sort.unwrap_or(Sort::Behind));
-    let listing = Listing { path: "/groups", filter: &query.q, sort: sort.name(), others: &[] };
+async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
+    let status = form::optional("status", &query.status, str::parse::<Status>)?;
+    let (snapshot, sort) = (&viewer.snapshot, query.sort.unwrap_or(Sort::Trouble));
+    let others = [("status", status.map_or("", Status::name))];
+    let listing = Listing { path: "/groups", filter: &query.q, sort: sort.name(), others: &others };
     let matches = listing.matcher();
-    let mut groups: Vec<&Group> =
+    let mut groups: Vec<&Diagnosed> =
         snapshot.figures.groups.iter().filter(|it| matches(&it.group)).collect();
+    groups.retain(|it| status.is_none_or(|status| it.status == status));
     sort.apply(&mut groups);
     let paging = Paging::new(query.page, groups.len());
     let body = html! {
-        (listing.form("Filter groups", &html! {}))
+        (listing.form("Filter groups", &statuses(status)))
         div #list .stack data-live {
             @for reason in snapshot.silence.iter().chain(&snapshot.groups_unknown) {
                 (ui::notice(Tone::Unknown, &ui::prose(reason)))
@@ -84,6 +92,8 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
             @if !groups.is_empty() {
                 (table(&viewer, &listing, paging.slice(&groups)))
                 (listing.pages(paging))
+            } @else if status.is_some() {
+                (ui::empty("No such group has this status", &html! {}))
             } @else if query.q.is_empty() {
                 (no_groups())
             } @else {
@@ -97,7 +107,18 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
             (count(groups.iter().map(|it| it.members.len()).sum::<usize>(), "member"))
         }
     };
-    viewer.page(Page::new(Section::Groups, "Groups").summary(summary), &body)
+    Ok(viewer.page(Page::new(Section::Groups, "Groups").summary(summary), &body))
+}
+
+fn statuses(selected: Option<Status>) -> Markup {
+    html! {
+        select #status name="status" aria-label="Status" {
+            option value="" { "any status" }
+            @for status in Status::ALL {
+                option value=(status.name()) selected[selected == Some(status)] { (group::words(status)) }
+            }
+        }
+    }
 }
 
 pub(super) fn no_groups() -> Markup {
@@ -108,13 +129,13 @@ pub(super) fn no_groups() -> Markup {
     ui::empty("There are no groups yet", &hint)
 }
 
-fn table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Group]) -> Markup {
+fn table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Diagnosed]) -> Markup {
     let heading = |label, sort: Sort| listing.heading(label, sort.name());
     html! {
         div.scroll { table #groups {
             thead { tr {
                 th.grow { (heading("Group", Sort::Name)) }
-                th { "Status" }
+                th { (heading("Status", Sort::Trouble)) }
                 th.wide { "Topics" }
                 th.num.wide { (heading("Members", Sort::Members)) }
                 th.num.wide { (heading("Read/s", Sort::Read)) }
@@ -131,7 +152,7 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Group]) -> Markup {
                     td.num.wide { (ui::rate(it.read_per_second)) }
                     td.wide { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
                     td.num.wide { (ui::number(it.lag_records)) }
-                    td.num { (ui::behind(it)) }
+                    td.num { (ui::age(it.age_ms())) }
                 }
             } }
         } }

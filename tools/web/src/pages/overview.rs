@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use axum::response::Response;
 use maud::{Markup, html};
-use thalweg_operations::monitor::{Broker, Group, Metric, Topic};
+use thalweg_operations::monitor::{Broker, Diagnosed, Metric, Topic};
 use thalweg_operations::values::{self, grouped};
 
 use super::snapshot::Snapshot;
@@ -30,9 +30,9 @@ async fn page(viewer: Viewer) -> Response {
     let snapshot = &viewer.snapshot;
     let all_topics: Vec<&Topic> = snapshot.figures.topics.iter().collect();
     let mut topics: Vec<&Topic> = all_topics.iter().copied().filter(|it| !it.internal).collect();
-    let mut groups: Vec<&Group> = snapshot.figures.groups.iter().collect();
+    let mut groups: Vec<&Diagnosed> = snapshot.figures.groups.iter().collect();
     topics::Sort::Rate.apply(&mut topics);
-    groups::Sort::Behind.apply(&mut groups);
+    groups::Sort::Trouble.apply(&mut groups);
     let all = |href: &str, label: &str| html! { a href=(href) { (label) " →" } };
     let body = html! {
         div #overview data-live {
@@ -43,7 +43,7 @@ async fn page(viewer: Viewer) -> Response {
                 div.charts { (writes(&viewer, &topics)) (lags(&viewer, &groups)) }
                 div.columns {
                     (ui::section("Busiest topics", &all("/topics", "All topics"), &busiest(&viewer, &topics)))
-                    (ui::section("Groups by lag", &all("/groups", "All groups"), &slowest(&viewer, &groups)))
+                    (ui::section("Groups by trouble", &all("/groups", "All groups"), &slowest(&viewer, &groups)))
                 }
                 @if snapshot.brokers().next().is_some() {
                     (ui::section("Brokers", &html! { "Cluster " (snapshot.figures.cluster) }, &brokers(&viewer)))
@@ -125,13 +125,13 @@ fn writes(viewer: &Viewer, topics: &[&Topic]) -> Markup {
     ui::chart("Records per second", &lines)
 }
 
-fn lags(viewer: &Viewer, groups: &[&Group]) -> Markup {
+fn lags(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
     if groups.is_empty() {
         return ui::chart("Bytes per second", &[("all topics", viewer.series(&Metric::Bytes))]);
     }
-    let mut shown: Vec<&Group> = groups.iter().copied().take(LINES_MAX).collect();
+    let mut shown: Vec<&Diagnosed> = groups.iter().copied().take(LINES_MAX).collect();
     shown.sort_by_key(|it| &it.group);
-    let series = |it: &Group| viewer.series(&Metric::GroupLag(it.group.clone()));
+    let series = |it: &Diagnosed| viewer.series(&Metric::GroupLag(it.group.clone()));
     let lines: Vec<_> = shown.iter().map(|it| (it.group.as_str(), series(it))).collect();
     ui::chart("Lag in records", &lines)
 }
@@ -161,7 +161,7 @@ fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
     }
 }
 
-fn slowest(viewer: &Viewer, groups: &[&Group]) -> Markup {
+fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
     if groups.is_empty() {
         return groups::no_groups();
     }
@@ -173,7 +173,7 @@ fn slowest(viewer: &Viewer, groups: &[&Group]) -> Markup {
                     td.grow { a href=(links::group(&it.group)) { (ui::name(&it.group)) } }
                     td { (group::status(viewer, it)) }
                     td.wide { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
-                    td.num { (ui::behind(it)) }
+                    td.num { (ui::age(it.age_ms())) }
                 }
             } }
         } }

@@ -7,10 +7,9 @@ use axum::response::{Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_operations::groups;
-use thalweg_operations::monitor::{Followed, Group, Metric};
+use thalweg_operations::monitor::{Diagnosed, Followed, Group, Metric};
 
-use super::cause::{Cause, trend};
-use super::diagnosis::diagnosis;
+use super::diagnosis::{diagnosis, note};
 use super::reset;
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
@@ -19,6 +18,9 @@ use crate::pages::form::Confirmation;
 use crate::pages::ui::{self, Icon, Page, Paging, Section, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
+
+/// A greater age is more likely that of an old event than the delay of a group.
+const EXPLAINED_AGE_MS_MIN: i64 = 7 * 24 * 60 * 60 * 1_000;
 
 pub(in crate::pages) fn routes() -> Vec<Route> {
     let own = [Route::get("/groups/{group}", page), Route::post("/groups/{group}/delete", delete)];
@@ -85,7 +87,7 @@ async fn delete(
     Ok(Redirect::to("/groups"))
 }
 
-fn overview(viewer: &Viewer, group: &Group) -> Markup {
+fn overview(viewer: &Viewer, group: &Diagnosed) -> Markup {
     let series = |metric: fn(String) -> Metric| viewer.series(&metric(group.group.clone()));
     let lag = series(Metric::GroupLag);
     let rates = [("written", series(Metric::GroupWritten)), ("read", series(Metric::GroupRead))];
@@ -93,15 +95,18 @@ fn overview(viewer: &Viewer, group: &Group) -> Markup {
         @if let Some(reason) = &viewer.snapshot.silence {
             (ui::verdict(Tone::Unknown, "The state of the group is not known", &ui::prose(reason)))
         } @else {
-            (diagnosis(group, Cause::of(group, trend(&lag.points))))
+            (diagnosis(group))
         }
         (ui::stats(&[
             ("Lag", format!("{} records", ui::number(group.lag_records))),
-            ("Behind", ui::behind(group)),
+            ("Behind", ui::age(group.age_ms())),
             ("Written", format!("{} /s", ui::rate(group.written_per_second))),
             ("Read", format!("{} /s", ui::rate(group.read_per_second))),
             ("Members", group.members.len().to_string()),
         ]))
+        @if group.lag_ms >= Some(EXPLAINED_AGE_MS_MIN) {
+            p.dim { "“Behind” goes by the timestamps of the unread records. A producer may have set them to the time of an old event." }
+        }
         div.charts {
             (ui::chart("Lag in records", &[("lag", lag)]))
             (ui::chart("Records per second", &rates))
@@ -114,14 +119,16 @@ fn partitions(group: &Group, page: Option<usize>) -> Markup {
     let paging = Paging::new(page, partitions.len());
     // Rows that fit on one page keep their places while the lags change.
     if paging.slice(&partitions).len() < partitions.len() {
-        partitions.sort_by_key(|it| Reverse(it.lag_records.unwrap_or(i64::MAX)));
+        partitions.sort_by_cached_key(|it| {
+            (it.findings.note().is_empty(), Reverse(it.lag_records.unwrap_or(i64::MAX)))
+        });
     }
     let lag_max = partitions.iter().filter_map(|it| it.lag_records).max().unwrap_or(0);
     html! {
         div.scroll { table #partitions {
             thead { tr {
                 th { "Partition" } th.num { "Committed" } th.num.wide { "High watermark" }
-                th.num { "Lag" } th.wide {} th.num { "Age" } th.num.wide { "Written/s" }
+                th.num { "Lag" } th.wide {} th.num { "Behind" } th.num.wide { "Written/s" }
                 th.num.wide { "Read/s" } th.grow.wide { "Owner" }
             } }
             tbody { @for it in paging.slice(&partitions) { (partition(it, lag_max)) } }
@@ -142,10 +149,11 @@ fn partition(it: &Followed, lag_max: i64) -> Markup {
                         (it.topic) ":" (it.partition)
                     }
                 }
+                @if !it.findings.note().is_empty() { div.finding { (note(&it.findings)) } }
             }
             td.num {
                 @match it.committed {
-                    Some(offset) if lag > 0 => {
+                    Some(offset) if lag > 0 && it.findings.deleted_records == 0 => {
                         a href={ (links::record(&it.topic, it.partition, offset)) "?seek=next" } {
                             (ui::number(it.committed))
                         }

@@ -1,17 +1,16 @@
 //! The tab with the groups that read a topic.
 
-use std::cmp::Reverse;
-
 use maud::{Markup, html};
-use thalweg_operations::monitor::Group;
+use thalweg_operations::monitor::Diagnosed;
 
 use crate::pages::command_line::CommandLine;
+use crate::pages::group;
 use crate::pages::ui::{self, Paging, Tone, links};
 use crate::pages::viewer::Viewer;
 
 /// A group with its figures in one topic.
 struct Reader<'a> {
-    group: &'a Group,
+    group: &'a Diagnosed,
     partitions: usize,
     /// `None` unless it is known for each partition.
     lag_records: Option<i64>,
@@ -19,7 +18,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn of(group: &'a Group, topic: &str) -> Option<Self> {
+    fn of(group: &'a Diagnosed, topic: &str) -> Option<Self> {
         let read: Vec<_> = group.partitions.iter().filter(|it| it.topic == topic).collect();
         (!read.is_empty()).then(|| Self {
             group,
@@ -33,7 +32,7 @@ impl<'a> Reader<'a> {
 pub(super) fn tab(viewer: &Viewer, topic: &str, page: Option<usize>) -> Markup {
     let groups = viewer.snapshot.figures.groups.iter();
     let mut readers: Vec<_> = groups.filter_map(|group| Reader::of(group, topic)).collect();
-    readers.sort_by_key(|it| Reverse(it.lag_records.unwrap_or(i64::MAX)));
+    readers.sort_by_key(|it| it.group.trouble());
     let paging = Paging::new(page, readers.len());
     let unknown = &viewer.snapshot.groups_unknown;
     html! {
@@ -42,13 +41,13 @@ pub(super) fn tab(viewer: &Viewer, topic: &str, page: Option<usize>) -> Markup {
             @if !readers.is_empty() {
                 div.scroll { table #groups {
                     thead { tr {
-                        th.grow { "Group" } th { "State" } th.num.wide { "Members" }
-                        th.num.wide { "Partitions" } th.num { "Lag" } th.num { "Age" }
+                        th.grow { "Group" } th { "Status" } th.num.wide { "Members" }
+                        th.num.wide { "Partitions" } th.num { "Lag" } th.num { "Behind" }
                     } }
                     tbody { @for it in paging.slice(&readers) {
                         tr {
                             td.grow { a href=(links::group(&it.group.group)) { (ui::name(&it.group.group)) } }
-                            td { (ui::group_state(it.group.state)) }
+                            td { (group::status(viewer, it.group)) }
                             td.num.wide { (it.group.members.len()) }
                             td.num.wide { (it.partitions) }
                             td.num { (ui::number(it.lag_records)) }

@@ -21,5 +21,5 @@ pub(crate) use listing::{Listing, Paging};
 pub(crate) use parts::{
     Tone, badge, command, command_line, empty, meter, notice, section, stats, verdict,
 };
-pub(crate) use text::{age, behind, byte_rate, name, number, prose, rate, size};
+pub(crate) use text::{age, byte_rate, name, number, prose, rate, size};
 pub(crate) use thalweg_operations::values::shell_word as quote;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use maud::{Markup, html};
-use thalweg_operations::monitor::{Group, Rate};
+use thalweg_operations::monitor::Rate;
 use thalweg_operations::values;
 
 /// Stands for a figure that is not known.
@@ -67,14 +67,6 @@ pub(crate) fn size(bytes: i64) -> String {
 pub(crate) fn age(ms: Option<i64>) -> String {
     let ms = ms.and_then(|ms| u64::try_from(ms).ok());
     or_unknown(ms.map(|ms| values::age(Duration::from_millis(ms))))
-}
-
-/// The age of a group's oldest unread record.
-pub(crate) fn behind(group: &Group) -> String {
-    match (group.age_ms(), group.estimated_age_ms()) {
-        (None, estimate @ Some(_)) => format!("≈{}", age(estimate)),
-        (known, _) => age(known),
-    }
 }
 
 pub(crate) fn rate(rate: Option<Rate>) -> String {

@@ -1,0 +1,127 @@
+use super::*;
+use crate::monitor::group::{Findings, Member};
+
+fn per_second(records: i64) -> Rate {
+    Rate::of(records, Duration::from_secs(1))
+}
+
+/// A stable group with one member, whose lag grows. Each partition is given by its lag and its writes per second, and has
+/// old timestamps.
+fn group(partitions: &[(i64, i64)]) -> Group {
+    let followed = |(partition, &(lag, writes))| Followed {
+        topic: "events".to_owned(),
+        partition,
+        lag_records: Some(lag),
+        lag_ms: Some(3_600_000),
+        written_per_second: Some(per_second(writes)),
+        stalled_ms: Some(4_000),
+        ..Followed::default()
+    };
+    Group {
+        state: GroupState::Stable.name(),
+        lag_records: Some(partitions.iter().map(|(lag, _)| lag).sum()),
+        steady_trend: Some(per_second(10)),
+        members: vec![Member::default()],
+        partitions: (0..).zip(partitions).map(followed).collect(),
+        ..Group::default()
+    }
+}
+
+fn held(age_ms: u64) -> Findings {
+    let (transactional_id, transaction_age_ms) = (Some("batch-job".to_owned()), Some(age_ms));
+    Findings { is_held: true, transactional_id, transaction_age_ms, ..Findings::default() }
+}
+
+#[track_caller]
+fn check(group: &Group, status: Status, partition: Option<i32>) {
+    let (found, culprit) = decide(group);
+    assert_eq!((found, culprit.map(|it| it.partition)), (status, partition));
+}
+
+#[test]
+fn each_status_hides_the_later_ones() {
+    let mut group = group(&[(600, 10), (600, 10), (600, 10)]);
+    check(&group, Status::SlowConsumers, None);
+    group.partitions[1].lag_records = Some(5_000);
+    check(&group, Status::SlowConsumers, None);
+    group.steady_trend = None;
+    check(&group, Status::Behind, None);
+    group.partitions[1].written_per_second = Some(per_second(50));
+    check(&group, Status::HotPartition, Some(1));
+    group.steady_trend = Some(per_second(-100));
+    check(&group, Status::CatchingUp, None);
+    for partition in &mut group.partitions {
+        partition.lag_ms = Some(3_000);
+    }
+    check(&group, Status::KeepingUp, None);
+    group.partitions[2].stalled_ms = Some(40_000);
+    check(&group, Status::StuckPartition, Some(2));
+    group.partitions[0].findings = held(60_000);
+    check(&group, Status::OpenTransaction, Some(0));
+    group.state = GroupState::Reconciling.name();
+    check(&group, Status::Rebalancing, None);
+    group.members.clear();
+    check(&group, Status::NoMembers, None);
+    for partition in &mut group.partitions {
+        partition.lag_records = Some(0);
+    }
+    check(&group, Status::CaughtUp, None);
+    group.partitions[0].lag_records = None;
+    check(&group, Status::NoLeader, Some(0));
+    group.partitions[1].findings.is_beyond_end = true;
+    check(&group, Status::BeyondEnd, Some(1));
+    group.partitions[2].findings.deleted_records = 900;
+    check(&group, Status::RecordsDeleted, Some(2));
+    for partition in &mut group.partitions {
+        partition.topic.clear();
+    }
+    check(&group, Status::NoOffsets, None);
+}
+
+#[test]
+fn old_timestamps_alone_do_not_make_a_group_slow() {
+    check(&group(&[(50, 10), (0, 0)]), Status::KeepingUp, None);
+}
+
+#[test]
+fn busy_group_keeps_up_also_right_after_a_commit() {
+    check(&group(&[(0, 10)]), Status::KeepingUp, None);
+    check(&group(&[(0, 0)]), Status::CaughtUp, None);
+}
+
+#[test]
+fn only_partition_is_not_hot() {
+    check(&group(&[(5_000, 10)]), Status::SlowConsumers, None);
+}
+
+#[test]
+fn member_is_not_blamed_for_a_transaction() {
+    let waiting = |findings| {
+        let mut group = group(&[(100, 0)]);
+        (group.partitions[0].findings, group.partitions[0].stalled_ms) = (findings, Some(90_000));
+        Diagnosed::of(group).diagnosis
+    };
+    assert_eq!(waiting(held(200)), "The group keeps up");
+    assert_eq!(
+        waiting(held(120_000)),
+        "Partition events:0 waits for transaction batch-job, open for 2 min"
+    );
+    let hidden = Findings { is_held: true, ..Findings::default() };
+    assert_eq!(waiting(hidden), "Partition events:0 waits for an open transaction");
+}
+
+#[test]
+fn remaining_time_follows_the_trend() {
+    let shrinking = Group { steady_trend: Some(per_second(-100)), ..group(&[(6_200, 10)]) };
+    assert_eq!(Diagnosed::of(shrinking).remaining_ms(), Some(62_000));
+    assert_eq!(Diagnosed::of(group(&[(6_200, 10)])).remaining_ms(), None);
+}
+
+#[test]
+fn trouble_sorts_by_severity_and_then_by_records() {
+    let abandoned = |lag| Group { members: Vec::new(), ..group(&[(lag, 0)]) };
+    let mut deleted = abandoned(0);
+    deleted.partitions[0].findings.deleted_records = 9;
+    let sorted = [deleted, group(&[(44_168, 1)]), abandoned(15), abandoned(3), group(&[(50, 10)])];
+    assert!(sorted.map(|it| Diagnosed::of(it).trouble()).is_sorted_by(|a, b| a < b));
+}

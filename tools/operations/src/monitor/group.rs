@@ -1,0 +1,234 @@
+//! The figures of one consumer group: its members, and its position in each partition.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_base::GroupPosition;
+use thalweg_client::{
+    AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset, DescribedTopicOffsets, Offset,
+};
+
+use super::history::History;
+use super::rate::{Rate, sum};
+use crate::transactions::Holds;
+use crate::values;
+
+#[derive(Debug, Default, Serialize)]
+pub struct Group {
+    pub group: String,
+    pub state: &'static str,
+    pub lag_records: Option<i64>,
+    /// The age of the next unread record in the partition with the largest lag.
+    pub lag_ms: Option<i64>,
+    /// Growth of the lag in records per second.
+    pub lag_trend: Option<Rate>,
+    /// The same over a longer time, without the effect of single commits.
+    #[serde(skip)]
+    pub steady_trend: Option<Rate>,
+    #[serde(skip)]
+    pub written_per_second: Option<Rate>,
+    #[serde(skip)]
+    pub read_per_second: Option<Rate>,
+    pub commits_per_minute: u64,
+    pub rebalances: u64,
+    pub members: Vec<Member>,
+    /// In the order of the group's description.
+    pub partitions: Vec<Followed>,
+}
+
+#[derive(Debug, Default, Serialize)]
+pub struct Member {
+    pub member: String,
+    pub client: String,
+    pub host: String,
+    pub epoch: i32,
+    pub heartbeat_age_ms: u64,
+    pub partitions_owned: usize,
+    /// Partitions that it will own once other members have released them.
+    pub partitions_target: usize,
+}
+
+/// A partition as one group reads it.
+#[derive(Debug, Default, Serialize)]
+pub struct Followed {
+    pub topic: String,
+    pub partition: i32,
+    pub committed: Option<i64>,
+    pub high_watermark: Option<i64>,
+    pub lag_records: Option<i64>,
+    pub lag_ms: Option<i64>,
+    pub lag_trend: Option<Rate>,
+    #[serde(flatten)]
+    pub findings: Findings,
+    #[serde(skip)]
+    pub written_per_second: Option<Rate>,
+    #[serde(skip)]
+    pub read_per_second: Option<Rate>,
+    /// The time for which the partition has had an owner, unread records and the same committed offset.
+    #[serde(skip)]
+    pub stalled_ms: Option<i64>,
+    /// The instance name of the member, or else its id.
+    pub owner: Option<String>,
+}
+
+/// The trouble of a group in one partition that its lag does not show.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+pub struct Findings {
+    /// The offsets that were deleted before the group read them. They are not part of the lag.
+    pub deleted_records: i64,
+    /// Whether the committed offset is beyond the high watermark.
+    pub is_beyond_end: bool,
+    /// Whether an open transaction keeps readers of committed records from the next record.
+    pub is_held: bool,
+    /// The id of that transaction, if the user may describe it.
+    pub transactional_id: Option<String>,
+    /// The time for which that transaction has been open.
+    pub transaction_age_ms: Option<u64>,
+}
+
+/// Longer than the 30 s between the commits of Kafka Streams.
+const STALLED_MS_MIN: i64 = 40_000;
+
+impl Group {
+    pub(super) fn of(it: &DescribedGroup, holds: &Holds, history: &History) -> Self {
+        let partitions: Vec<Followed> = it
+            .offsets
+            .iter()
+            .flat_map(|topic| topic.partitions.iter().map(move |offset| (topic, offset)))
+            .map(|(topic, offset)| Followed::of(it, topic, offset, holds, history))
+            .collect();
+        Self {
+            group: it.group.clone(),
+            state: it.state.name(),
+            lag_records: partitions.iter().filter_map(|it| it.lag_records).reduce(|a, b| a + b),
+            lag_ms: partitions.iter().filter_map(|it| it.lag_ms).max(),
+            lag_trend: sum(partitions.iter().map(|it| it.lag_trend)),
+            steady_trend: history.steady_trend(it),
+            written_per_second: sum(partitions.iter().map(|it| it.written_per_second)),
+            read_per_second: sum(partitions.iter().map(|it| it.read_per_second)),
+            commits_per_minute: it.commits_per_minute,
+            rebalances: it.rebalances,
+            members: it.members.iter().map(Member::of).collect(),
+            partitions,
+        }
+    }
+
+    /// The greatest known age of an unread record; `None` if the group has a lag whose age is not known anywhere.
+    pub fn age_ms(&self) -> Option<i64> {
+        let lacks_age = |it: &Followed| it.lag_ms.is_none();
+        self.lag_ms.filter(|ms| *ms > 0 || !self.partitions.iter().any(lacks_age))
+    }
+
+    /// The offsets that were deleted before the group read them, in all partitions.
+    pub fn deleted_records(&self) -> i64 {
+        self.partitions.iter().map(|it| it.findings.deleted_records).sum()
+    }
+}
+
+impl Member {
+    fn of(it: &DescribedMember) -> Self {
+        let count = |topics: &[AssignedTopic]| topics.iter().map(|it| it.partitions.len()).sum();
+        Self {
+            member: name(it),
+            client: it.client_name.clone(),
+            host: it.host.clone(),
+            epoch: it.epoch.get(),
+            heartbeat_age_ms: it.heartbeat_age_ms,
+            partitions_owned: count(&it.owned),
+            partitions_target: count(&it.target),
+        }
+    }
+}
+
+/// The instance name of a static member; for others the member id.
+fn name(member: &DescribedMember) -> String {
+    member.instance.clone().unwrap_or_else(|| member.member.clone())
+}
+
+impl Followed {
+    fn of(
+        group: &DescribedGroup,
+        topic: &DescribedTopicOffsets,
+        it: &DescribedOffset,
+        holds: &Holds,
+        history: &History,
+    ) -> Self {
+        let known = |number: i64| (number >= 0).then_some(number);
+        let owner = group.members.iter().find(|member| member.member == it.owner).map(name);
+        let progress = history.progress(group, topic.topic, it.partition);
+        let stalled_ms = history.stalled_ms(group, topic.topic, it.partition);
+        Self {
+            topic: topic.name.clone(),
+            partition: it.partition.get(),
+            committed: known(it.committed.get()),
+            high_watermark: known(it.high_watermark.get()),
+            lag_records: known(it.lag_records),
+            lag_ms: known(it.lag_ms),
+            lag_trend: progress.map(|it| it.lag),
+            findings: Findings::of(topic, it, holds, stalled_ms >= Some(STALLED_MS_MIN)),
+            written_per_second: progress.map(|it| it.written),
+            read_per_second: progress.map(|it| it.read),
+            stalled_ms,
+            owner: owner.or_else(|| (!it.owner.is_empty()).then(|| it.owner.clone())),
+        }
+    }
+
+    /// The name, such as `events:0`.
+    pub fn name(&self) -> String {
+        format!("{}:{}", self.topic, self.partition)
+    }
+
+    /// Whether the partition has had an owner, unread records and the same committed offset for too long.
+    pub(super) fn is_stalled(&self) -> bool {
+        self.stalled_ms >= Some(STALLED_MS_MIN)
+    }
+}
+
+impl Findings {
+    fn of(
+        topic: &DescribedTopicOffsets,
+        it: &DescribedOffset,
+        holds: &Holds,
+        is_stalled: bool,
+    ) -> Self {
+        let stable = holds.stable_end(topic.topic, it.partition);
+        let position = GroupPosition {
+            committed: it.committed,
+            log_start: it.log_start,
+            high_watermark: it.high_watermark,
+            lag_records: it.lag_records,
+            last_stable: stable.map_or(Offset::NONE, |it| it.last_stable),
+            stable_records_end: stable.map_or(Offset::NONE, |it| it.records_end),
+        };
+        // Within a transaction, only a stall tells a waiting member from a reader of uncommitted records.
+        let is_held = position.is_held() || (position.is_in_transaction() && is_stalled);
+        let transaction =
+            is_held.then(|| holds.transaction(&topic.name, it.partition.get())).flatten();
+        Self {
+            deleted_records: position.deleted_records(),
+            is_beyond_end: position.is_beyond_end(),
+            is_held,
+            transactional_id: transaction.map(|it| it.transactional_id.clone()),
+            transaction_age_ms: transaction.and_then(|it| it.age_ms),
+        }
+    }
+
+    /// The findings in a few words, for a table; empty if there are none.
+    pub fn note(&self) -> String {
+        let deleted = values::count(self.deleted_records, "record");
+        let notes = [
+            (self.deleted_records > 0).then(|| format!("{deleted} deleted unread")),
+            self.is_beyond_end.then(|| "beyond the log end".to_owned()),
+            self.is_held.then(|| format!("waits for {}", self.transaction())),
+        ];
+        notes.into_iter().flatten().collect::<Vec<_>>().join("; ")
+    }
+
+    /// Names the transaction that holds the partition, with its age.
+    pub(super) fn transaction(&self) -> String {
+        let Some(id) = &self.transactional_id else { return "an open transaction".to_owned() };
+        let age = Duration::from_millis(self.transaction_age_ms.unwrap_or(0));
+        format!("transaction {}, open for {}", values::printable(id), values::age(age))
+    }
+}

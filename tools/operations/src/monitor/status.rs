@@ -1,0 +1,123 @@
+//! The results that the diagnosis of a group can have.
+
+use std::str::FromStr;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// The state of a group's reading, or the reason for its lag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(rename = "GroupStatus")]
+pub enum Status {
+    NoOffsets,
+    RecordsDeleted,
+    BeyondEnd,
+    NoLeader,
+    CaughtUp,
+    NoMembers,
+    Rebalancing,
+    OpenTransaction,
+    StuckPartition,
+    KeepingUp,
+    CatchingUp,
+    HotPartition,
+    Behind,
+    SlowConsumers,
+}
+
+/// The urgency of a status, from harmless to grave.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    Fine,
+    /// The group has a lag, and loses nothing so far.
+    Lagging,
+    /// The group misses records, or its members cannot read on.
+    Grave,
+}
+
+impl Status {
+    pub const ALL: [Self; 14] = [
+        Self::RecordsDeleted,
+        Self::BeyondEnd,
+        Self::NoLeader,
+        Self::OpenTransaction,
+        Self::StuckPartition,
+        Self::NoMembers,
+        Self::Rebalancing,
+        Self::HotPartition,
+        Self::SlowConsumers,
+        Self::Behind,
+        Self::CatchingUp,
+        Self::KeepingUp,
+        Self::CaughtUp,
+        Self::NoOffsets,
+    ];
+
+    /// The name in JSON, options and parameters.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NoOffsets => "no-offsets",
+            Self::RecordsDeleted => "records-deleted",
+            Self::BeyondEnd => "beyond-end",
+            Self::NoLeader => "no-leader",
+            Self::CaughtUp => "caught-up",
+            Self::NoMembers => "no-members",
+            Self::Rebalancing => "rebalancing",
+            Self::OpenTransaction => "open-transaction",
+            Self::StuckPartition => "stuck-partition",
+            Self::KeepingUp => "keeping-up",
+            Self::CatchingUp => "catching-up",
+            Self::HotPartition => "hot-partition",
+            Self::Behind => "behind",
+            Self::SlowConsumers => "slow-consumers",
+        }
+    }
+
+    pub const fn severity(self) -> Severity {
+        match self {
+            Self::NoOffsets | Self::CaughtUp | Self::KeepingUp => Severity::Fine,
+            Self::NoMembers
+            | Self::Rebalancing
+            | Self::CatchingUp
+            | Self::HotPartition
+            | Self::Behind
+            | Self::SlowConsumers => Severity::Lagging,
+            Self::RecordsDeleted
+            | Self::BeyondEnd
+            | Self::NoLeader
+            | Self::OpenTransaction
+            | Self::StuckPartition => Severity::Grave,
+        }
+    }
+
+    /// Whether only several samples can show this status. A single description says [`Self::Behind`] instead.
+    pub const fn needs_history(self) -> bool {
+        matches!(
+            self,
+            Self::StuckPartition | Self::CatchingUp | Self::HotPartition | Self::SlowConsumers
+        )
+    }
+}
+
+impl FromStr for Status {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        let found = Self::ALL.into_iter().find(|status| status.name() == name);
+        found.ok_or_else(|| format!("expected one of {}", Self::ALL.map(Self::name).join(", ")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_and_options_have_the_same_names() {
+        for status in Status::ALL {
+            assert_eq!(serde_json::to_value(status).unwrap(), status.name());
+            assert_eq!(status.name().parse(), Ok(status));
+        }
+    }
+}
