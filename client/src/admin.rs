@@ -2,6 +2,7 @@
 
 mod access;
 mod backup;
+mod broker_settings;
 mod cluster;
 mod group_lag;
 mod groups;
@@ -24,6 +25,7 @@ use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex
 
 pub use access::{AlteredAccess, BrokerSecurity};
 pub use backup::{BatchPosition, StoredBatches};
+pub use broker_settings::BrokerSetting;
 pub use cluster::{LeaderChoice, OfflineReplica};
 pub use group_lag::StableEnd;
 pub use groups::{GroupListing, PlannedReset, ResetTo};

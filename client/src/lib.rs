@@ -113,9 +113,9 @@ pub use thalweg_protocol::{
 
 pub use admin::{
     Admin, AlterCluster, AlterTopic, AlteredAccess, BatchPosition, BrokerClock, BrokerSecurity,
-    ClusterSurvey, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset,
-    NewTopic, OfflineReplica, PartitionMove, PlannedReset, ResetTo, StableEnd, StoredBatches,
-    TopicListing, TransactionListing, VoterChoice,
+    BrokerSetting, ClusterSurvey, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice,
+    ListedOffset, NewTopic, OfflineReplica, PartitionMove, PlannedReset, ResetTo, StableEnd,
+    StoredBatches, TopicListing, TransactionListing, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;

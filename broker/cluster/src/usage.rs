@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use thalweg_base::config::DISK_FULL_PERCENT;
 use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
 
 use crate::metadata::field::fields;
@@ -89,7 +90,7 @@ impl DiskUsage {
     }
 
     /// The share above which a disk is relieved, and takes no replica at all.
-    pub const FULL_PERCENT: u8 = 85;
+    pub const FULL_PERCENT: u8 = DISK_FULL_PERCENT;
 
     /// The share up to which a disk takes replicas that could stay where they are. The gap to [`Self::FULL_PERCENT`] keeps two
     /// disks from trading a replica.

@@ -112,6 +112,8 @@ apis! {
     ClusterSettings(ClusterSettingsRequest) = 26, "cluster_settings", 0..=0;
     /// Searches a partition by key, header, field or text.
     FindRecords(FindRecordsRequest) = 27, "find_records", 0..=1;
+    /// The settings of the responding broker.
+    BrokerSettings(BrokerSettingsRequest) = 29, "broker_settings", 0..=0;
     /// The coordinator of a group or a transactional id.
     FindCoordinator(FindCoordinatorRequest) = 30, "find_coordinator", 0..=1;
     /// Joins, renews or leaves a group membership.

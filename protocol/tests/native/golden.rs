@@ -116,6 +116,7 @@ fn move_requests_match_vectors() {
     check(move_samples::describe_moves());
     check(move_samples::drain_broker());
     check(move_samples::cluster_settings());
+    check(move_samples::broker_settings());
 }
 
 #[test]

@@ -89,6 +89,12 @@ pub(crate) fn drain_broker() -> (DrainBrokerRequest, DrainBrokerResponse) {
     (DrainBrokerRequest { broker, cancel: false, validate_only: true }, DrainBrokerResponse {})
 }
 
+pub(crate) fn broker_settings() -> (BrokerSettingsRequest, BrokerSettingsResponse) {
+    let [key, value, source, doc] = ["rack", "east", "broker", "The rack."].map(str::to_owned);
+    let settings = vec![AppliedSetting { key, value, source, doc }];
+    (BrokerSettingsRequest {}, BrokerSettingsResponse { broker: BrokerId::new(2), settings })
+}
+
 pub(crate) fn cluster_settings() -> (ClusterSettingsRequest, ClusterSettingsResponse) {
     let rate = "replica_catch_up_bytes_per_second_max";
     let changes = vec![

@@ -329,6 +329,9 @@ messages! {
     ClusterSettingsRequest { changes }
     ClusterSettingsResponse { settings }
     ClusterSetting { key, value, is_default }
+    BrokerSettingsRequest {}
+    BrokerSettingsResponse { broker, settings }
+    AppliedSetting { key, value, source, doc }
     VotersRequest { choose, accept_single }
     VotersResponse { chosen, voters }
     DescribedVoter { broker, role, host, port, state }

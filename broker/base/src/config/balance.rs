@@ -1,6 +1,9 @@
-//! The modes of the balancer.
+//! The modes of the balancer, and its limit for disks.
 
 use super::security::words;
+
+/// The share of a disk's capacity for logs above which the balancer puts no replica there.
+pub const DISK_FULL_PERCENT: u8 = 85;
 
 words! {
     /// How much the balancer does without an operator. Each mode includes the modes before it.

@@ -163,3 +163,9 @@ fn elected(response: elect_leaders::Elected) -> Reply<native::ElectLeadersRespon
     });
     Reply::new(codes, native::ElectLeadersResponse { elections: elected.collect() })
 }
+
+impl Translate for native::BrokerSettingsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(self, Reply::plain)
+    }
+}

@@ -183,6 +183,7 @@ fn moves() -> Vec<Row> {
             cancel: false,
             validate_only: false,
         }),
+        native(&[(DescribeConfigs, Cluster)], |_| n::BrokerSettingsRequest {}),
         native(&[(DescribeConfigs, Cluster)], |_| n::ClusterSettingsRequest {
             changes: Vec::new(),
         }),
