@@ -67,6 +67,39 @@ impl BrokerState {
         }
     }
 
+    /// The problem of a broker and its remedy, if something is wrong with the broker.
+    pub fn advice(&self, broker: &DescribedBroker) -> Option<String> {
+        let id = broker.id;
+        let (problem, remedy) = match self {
+            Self::Down(_) => (
+                format!("broker {id} is down"),
+                format!(
+                    "start it again, and it catches up by itself; if it is lost for good, `thalweg cluster remove {id}` \
+                     gives its replicas to the other brokers"
+                ),
+            ),
+            Self::Fenced => (
+                format!("broker {id} is fenced, and leads no partition"),
+                "it may still be opening its logs; if this lasts, check its log and its network to the controller"
+                    .to_owned(),
+            ),
+            Self::Silent => (
+                self.warning(broker)?,
+                "check that it runs, and that this machine reaches its address".to_owned(),
+            ),
+            Self::Sick(_) if full_directories(broker).next().is_some() => (
+                self.warning(broker)?,
+                "free space, for example with a shorter retention or `thalweg topic delete-records`".to_owned(),
+            ),
+            Self::Sick(_) => (
+                self.warning(broker)?,
+                "check its disks and its network; it gets its duties back by itself".to_owned(),
+            ),
+            Self::Online | Self::Restoring | Self::Stopping => return None,
+        };
+        Some(format!("{problem}\n  hint: {remedy}"))
+    }
+
     /// The reason why the broker is sick.
     fn cause(&self) -> Option<&str> {
         if let Self::Sick(cause) = self { Some(cause) } else { None }

@@ -13,8 +13,13 @@ pub(crate) const NEGATIVE_START: &str = "an offset is not negative; --last ";
 pub(crate) const RESET_TO_ENDS: &str = "use --to-earliest or --to-latest for the ends";
 pub(crate) const RESET_TOPIC: &str = "say with --topic where its offsets shall be set";
 pub(crate) const FIELDS_NEED_VALUES: &str = "--key, --key-separator, --key-field and --timestamp-field are for lines that hold values: leave out --format";
+pub(crate) const MORE_TOPICS: &str = "repeat the option for more";
+pub(crate) const NO_ROLE: &str =
+    "name a role: --write, --read, --group, --manage, --monitor or --admin";
 
-const HTTP_FORMS: [(&str, &str); 7] = [
+const HTTP_FORMS: &[(&str, &str)] = &[
+    (MORE_TOPICS, "name each topic separately"),
+    (NO_ROLE, "name at least one role"),
     (UNREACHABLE, "is a broker running there?"),
     (FROM_BEGINNING, "`from=beginning` reads from the first record that is still there"),
     (FROM_OFFSET, "read them with from=OFFSET"),

@@ -5,12 +5,12 @@ use std::net::IpAddr;
 
 use clap::{Args, Subcommand};
 use thalweg_client::access::{Acl, AclFilter, Operation, PatternFilter, WILDCARD};
-use thalweg_operations::access::{pattern, shown};
+use thalweg_operations::access::{self, pattern, shown};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
-use super::change::{additions, alter, print_acls, removals};
-use super::resources::{self, Resources};
+use super::change::{noted, print_acls};
+use super::resources::Resources;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
@@ -39,7 +39,7 @@ pub(crate) enum AclCommand {
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     /// Only the ACLs that name this user; '*' names those for every user
-    #[arg(value_name = "USER", value_parser = resources::user)]
+    #[arg(value_name = "USER", value_parser = access::user_name)]
     name: Option<String>,
     #[command(flatten)]
     resources: Resources,
@@ -51,10 +51,10 @@ pub(crate) struct ListArgs {
 #[derive(Debug, Args)]
 pub(crate) struct AclArgs {
     /// The user, or '*' for every user
-    #[arg(value_name = "USER", value_parser = resources::user)]
+    #[arg(value_name = "USER", value_parser = access::user_name)]
     name: String,
     /// Operations, separated by commas: all, read, write, create, delete, alter, describe, describe-configs, alter-configs
-    #[arg(required = true, value_name = "OPERATION", value_delimiter = ',', value_parser = resources::operation)]
+    #[arg(required = true, value_name = "OPERATION", value_delimiter = ',', value_parser = access::operation)]
     operations: Vec<Operation>,
     #[command(flatten)]
     resources: Resources,
@@ -100,30 +100,14 @@ impl AclArgs {
     }
 
     async fn add(self, console: &mut Console) -> Result<(), Failure> {
-        let acls = self.acls()?;
-        alter(&self.connect.client()?.admin(), additions(&acls), console).await?;
+        let (named, admin) = (self.acls()?, self.connect.client()?.admin());
+        let acls = noted(access::add_acls(&admin, named).await?, console);
         print_acls(console, &self.name, "added", &acls)
     }
 
     async fn remove(self, console: &mut Console) -> Result<(), Failure> {
         let (named, admin) = (self.acls()?, self.connect.client()?.admin());
-        let has = admin.list_acls(AclFilter::of_user(&self.name)).await?;
-        let mut acls = Vec::new();
-        for acl in named {
-            // Kafka's tools may have stored another spelling of the address.
-            let is_same = |it: &&Acl| {
-                it.address() == acl.address()
-                    && **it == Acl { host: it.host.clone(), ..acl.clone() }
-            };
-            let stored: Vec<Acl> = has.iter().filter(is_same).cloned().collect();
-            if stored.is_empty() {
-                return Err(Failure::failed(format!(
-                    "there is no ACL to {acl}, so nothing was changed\n  hint: `thalweg acl list` shows what there is"
-                )));
-            }
-            acls.extend(stored);
-        }
-        alter(&admin, removals(&acls), console).await?;
+        let acls = noted(access::remove_acls(&admin, &self.name, named).await?, console);
         print_acls(console, &self.name, "removed", &acls)
     }
 }

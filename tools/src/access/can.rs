@@ -6,10 +6,10 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::access::{Operation, Pattern, ResourceKind};
-use thalweg_operations::access::ShownAcl;
+use thalweg_operations::access::{self, ShownAcl};
 use thalweg_operations::failure::Failure;
 
-use super::resources::{self, Resources};
+use super::resources::Resources;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -18,10 +18,10 @@ use crate::console::Console;
 #[derive(Debug, Args)]
 pub(crate) struct CanArgs {
     /// The user's name
-    #[arg(value_parser = resources::user)]
+    #[arg(value_parser = access::user_name)]
     name: String,
     /// The operation, such as read, write, create, delete, alter or describe
-    #[arg(value_parser = resources::operation)]
+    #[arg(value_parser = access::operation)]
     operation: Operation,
     /// The topic, unless an option names another resource
     #[arg(value_name = "TOPIC", add = ArgValueCandidates::new(complete::topics))]

@@ -1,8 +1,8 @@
-//! Sends changes of access, and prints ACLs.
+//! Prints the results of changes of access.
 
 use serde::Serialize;
-use thalweg_client::access::{Acl, AclFilter};
-use thalweg_client::{AccessChange, Admin};
+use thalweg_client::access::Acl;
+use thalweg_operations::Warned;
 use thalweg_operations::access::{ShownAcl, shown};
 use thalweg_operations::failure::Failure;
 
@@ -16,26 +16,12 @@ struct Changed<'a> {
     acls: Vec<ShownAcl>,
 }
 
-pub(super) fn additions(acls: &[Acl]) -> Vec<AccessChange> {
-    acls.iter().cloned().map(AccessChange::AddAcl).collect()
-}
-
-pub(super) fn removals(acls: &[Acl]) -> Vec<AccessChange> {
-    acls.iter().map(|acl| AccessChange::RemoveAcls(AclFilter::exactly(acl))).collect()
-}
-
-/// Makes the changes, and warns of brokers that do not have them yet.
-pub(super) async fn alter(
-    admin: &Admin,
-    changes: Vec<AccessChange>,
-    console: &Console,
-) -> Result<(), Failure> {
-    for broker in admin.alter_access(changes).await?.lagging {
-        console.note(&format!(
-            "warning: broker {broker} has not confirmed the change, and may still apply the former rules"
-        ));
+/// Prints the warnings, and returns the result.
+pub(super) fn noted<T>(changed: Warned<T>, console: &Console) -> T {
+    for warning in &changed.warnings {
+        console.note(warning);
     }
-    Ok(())
+    changed.result
 }
 
 /// Prints what was `done` to these ACLs of a user.

@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_client::Addresses;
 use thalweg_client::access::{Acl, Operation, PatternKind, Permission, ResourceKind, WILDCARD};
-use thalweg_operations::access::{ShownAcl, shown};
+use thalweg_operations::access::{ShownAcl, generate_password, shown};
 use thalweg_operations::failure::Failure;
 
 use crate::client_settings::ClientSettings;
@@ -37,7 +37,7 @@ impl PasswordArgs {
     pub(super) fn new_password(&self) -> Result<String, Failure> {
         match &self.new_password_file {
             Some(path) => read_password(path),
-            None => Ok(thalweg_sasl::generate_password()),
+            None => Ok(generate_password()),
         }
     }
 

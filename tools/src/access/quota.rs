@@ -1,14 +1,12 @@
 //! `thalweg quota`: lists, sets and removes the limits of users and client ids.
 
-use clap::{Args, Subcommand, ValueEnum};
-use serde::Serialize;
-use thalweg_client::AccessChange;
-use thalweg_client::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, WILDCARD};
+use clap::{Args, Subcommand};
+use thalweg_client::access::{Quota, QuotaEntity, QuotaKey, QuotaValue};
+use thalweg_operations::access::{self, Limit, ShownQuota, byte_rate, quota_in_words};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
-use super::change::alter;
-use super::resources;
+use super::change::noted;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
@@ -35,7 +33,7 @@ pub(crate) enum QuotaCommand {
 #[group(required = true, multiple = true)]
 struct Clients {
     /// The user; '*' stands for each user without a quota of its own
-    #[arg(value_name = "USER", value_parser = resources::user)]
+    #[arg(value_name = "USER", value_parser = access::user_name)]
     name: Option<String>,
     /// The client id; '*' stands for each client id without a quota of its own
     #[arg(long, value_name = "ID")]
@@ -82,39 +80,6 @@ pub(crate) struct RemoveArgs {
     connect: Connect,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum Limit {
-    Produce,
-    Consume,
-    RequestPercentage,
-    Connections,
-}
-
-impl Limit {
-    const fn key(self) -> QuotaKey {
-        match self {
-            Self::Produce => QuotaKey::ProducerByteRate,
-            Self::Consume => QuotaKey::ConsumerByteRate,
-            Self::RequestPercentage => QuotaKey::RequestPercentage,
-            Self::Connections => QuotaKey::ConnectionsMax,
-        }
-    }
-}
-
-/// A quota in JSON.
-#[derive(Serialize)]
-struct ShownQuota<'a> {
-    user: Option<&'a str>,
-    client_id: Option<&'a str>,
-    key: &'static str,
-    value: f64,
-}
-
-fn byte_rate(text: &str) -> Result<QuotaValue, String> {
-    let bytes = values::bytes(text.strip_suffix("/s").unwrap_or(text))?;
-    Ok(QuotaValue::from_whole(u64::try_from(bytes).unwrap_or(u64::MAX)))
-}
-
 impl QuotaCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
         runtime()?.block_on(async {
@@ -129,10 +94,7 @@ impl QuotaCommand {
 
 impl Clients {
     fn entity(self) -> QuotaEntity {
-        let name = |name: String| {
-            if name == WILDCARD { QuotaName::Default } else { QuotaName::Named(name) }
-        };
-        QuotaEntity { user: self.name.map(name), client_id: self.client_id.map(name) }
+        access::quota_entity(self.name, self.client_id)
     }
 }
 
@@ -140,21 +102,13 @@ impl SetArgs {
     async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let (entity, limits) = (self.clients.entity(), self.limits);
         let given = [
-            (Limit::Produce, limits.produce),
-            (Limit::Consume, limits.consume),
-            (Limit::RequestPercentage, limits.request_percentage.map(QuotaValue::new)),
-            (Limit::Connections, limits.connections.map(QuotaValue::from_whole)),
+            (QuotaKey::ProducerByteRate, limits.produce),
+            (QuotaKey::ConsumerByteRate, limits.consume),
+            (QuotaKey::RequestPercentage, limits.request_percentage.map(QuotaValue::new)),
+            (QuotaKey::ConnectionsMax, limits.connections.map(QuotaValue::from_whole)),
         ];
-        let quotas = given.into_iter().filter_map(|(limit, value)| {
-            Some(Quota { entity: entity.clone(), key: limit.key(), value: value? })
-        });
-        let quotas: Vec<Quota> = quotas.collect();
-        quotas
-            .iter()
-            .try_for_each(Quota::check)
-            .map_err(|error| Failure::usage(error.to_string()))?;
-        let changes = quotas.iter().cloned().map(AccessChange::SetQuota).collect();
-        alter(&self.connect.client()?.admin(), changes, console).await?;
+        let admin = self.connect.client()?.admin();
+        let quotas = noted(access::set_quotas(&admin, &entity, &given).await?, console);
         print_changed(console, "set", &quotas)
     }
 }
@@ -162,17 +116,7 @@ impl SetArgs {
 impl RemoveArgs {
     async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let (entity, admin) = (self.clients.entity(), self.connect.client()?.admin());
-        let is_named = |key| self.only.is_empty() || self.only.iter().any(|it| it.key() == key);
-        let mut quotas = admin.list_quotas().await?;
-        quotas.retain(|quota| quota.entity == entity && is_named(quota.key));
-        if quotas.is_empty() {
-            return Err(Failure::failed(format!(
-                "there is no such quota for {entity}\n  hint: `thalweg quota list` shows what there is"
-            )));
-        }
-        let removal =
-            |it: &Quota| AccessChange::RemoveQuota { entity: entity.clone(), key: it.key };
-        alter(&admin, quotas.iter().map(removal).collect(), console).await?;
+        let quotas = noted(access::remove_quotas(&admin, &entity, &self.only).await?, console);
         print_changed(console, "removed", &quotas)
     }
 }
@@ -190,7 +134,7 @@ async fn list(connect: &Connect, console: &mut Console) -> Result<(), Failure> {
     for (quota, it) in quotas.iter().zip(shown(&quotas)) {
         let [user, client_id] =
             [it.user, it.client_id].map(|it| values::printable(it.unwrap_or("")));
-        table.row([user, client_id, in_words(quota)]);
+        table.row([user, client_id, quota_in_words(quota)]);
     }
     Ok(console.table(&table)?)
 }
@@ -200,32 +144,11 @@ fn print_changed(console: &mut Console, done: &str, quotas: &[Quota]) -> Result<
         return console.json(&shown(quotas));
     }
     for quota in quotas {
-        console.line(&format!("{done} for {}: {}", quota.entity, in_words(quota)))?;
+        console.line(&format!("{done} for {}: {}", quota.entity, quota_in_words(quota)))?;
     }
     Ok(())
 }
 
 fn shown(quotas: &[Quota]) -> Vec<ShownQuota<'_>> {
-    fn typed(name: &QuotaName) -> &str {
-        match name {
-            QuotaName::Default => WILDCARD,
-            QuotaName::Named(name) => name,
-        }
-    }
-    let shown = quotas.iter().map(|quota| ShownQuota {
-        user: quota.entity.user.as_ref().map(typed),
-        client_id: quota.entity.client_id.as_ref().map(typed),
-        key: quota.key.name(),
-        value: quota.value.get(),
-    });
-    shown.collect()
-}
-
-fn in_words(Quota { key, value, .. }: &Quota) -> String {
-    match key {
-        QuotaKey::ProducerByteRate => format!("produce {}/s", values::size(value.whole())),
-        QuotaKey::ConsumerByteRate => format!("consume {}/s", values::size(value.whole())),
-        QuotaKey::RequestPercentage => format!("{value} % of a thread"),
-        QuotaKey::ConnectionsMax => values::count(value.whole(), "connection"),
-    }
+    quotas.iter().map(ShownQuota::from).collect()
 }

@@ -1,8 +1,9 @@
-//! Users, operations and resources on the command line.
+//! The resources of ACLs on the command line.
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::access::{Operation, Pattern, ResourceKind, WILDCARD};
+use thalweg_client::access::{Pattern, ResourceKind};
+use thalweg_operations::access::topic_pattern;
 
 use crate::complete;
 
@@ -10,7 +11,7 @@ use crate::complete;
 #[derive(Debug, Args)]
 pub(super) struct Resources {
     /// A topic; 'payments.*' stands for all with this prefix, '*' for all
-    #[arg(long, value_name = "NAME", value_parser = topics, add = ArgValueCandidates::new(complete::topics))]
+    #[arg(long, value_name = "NAME", value_parser = topic_pattern, add = ArgValueCandidates::new(complete::topics))]
     topic: Vec<String>,
     /// A consumer group, or a prefix
     #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(complete::groups))]
@@ -36,41 +37,5 @@ impl Resources {
             .flat_map(|(kind, names)| names.iter().map(move |it| (kind, it.clone())));
         let cluster = self.cluster.then(|| (ResourceKind::Cluster, Pattern::cluster().name));
         named.chain(cluster).collect()
-    }
-}
-
-/// Parses a user's name, with or without the prefix that Kafka's tools need.
-pub(super) fn user(text: &str) -> Result<String, String> {
-    match text.strip_prefix("User:").unwrap_or(text) {
-        "" => Err("a user's name cannot be empty".to_owned()),
-        name => Ok(name.to_owned()),
-    }
-}
-
-/// Parses a topic or a prefix. A mistyped pattern would be stored and match nothing.
-pub(super) fn topics(text: &str) -> Result<String, String> {
-    let is_allowed = |char: char| char.is_ascii_alphanumeric() || matches!(char, '.' | '_' | '-');
-    if !text.is_empty() && text.strip_suffix(WILDCARD).unwrap_or(text).chars().all(is_allowed) {
-        return Ok(text.to_owned());
-    }
-    Err("expected one topic such as orders, a prefix such as 'payments.*', or '*'; repeat the option for more".to_owned())
-}
-
-pub(super) fn operation(text: &str) -> Result<Operation, String> {
-    Operation::from_name(text).ok_or_else(|| {
-        let names: Vec<&str> = Operation::ALL.iter().map(|it| it.name()).collect();
-        format!("expected one of {}", names.join(", "))
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn mistyped_patterns_are_refused() {
-        for name in ["", "a*b", "*.events", "a,b", "a b"] {
-            assert!(topics(name).is_err(), "{name}");
-        }
     }
 }

@@ -1,11 +1,25 @@
-//! Users and their rights.
+//! Users, their rights and their quotas.
 //!
 //! Owns the roles, which exist only here: the brokers store the plain ACLs that roles expand to.
 
+mod acl_changes;
 mod acls;
+mod alter;
+mod names;
+mod quotas;
 mod roles;
+mod user_changes;
 mod users;
 
+pub use acl_changes::{add_acls, remove_acls};
 pub use acls::{ShownAcl, pattern, shown};
-pub use roles::{Roles, blocking, is_own_prefix};
+pub use names::{operation, topic_pattern, user_name};
+pub use quotas::{
+    Limit, ShownQuota, byte_rate, quota_entity, quota_in_words, remove_quotas, set_quotas,
+};
+pub use roles::Roles;
+pub use thalweg_sasl::generate_password;
+pub use user_changes::{
+    add_user, block, check_changeable, grant, remove_user, revoke, set_password, unblock,
+};
 pub use users::{ListedUser, users};

@@ -116,13 +116,13 @@ fn own(resource: ResourceKind, user: &str) -> [Pattern; 2] {
 }
 
 /// Whether the ACL gives its user the groups or transactional ids that are named after it.
-pub fn is_own_prefix(acl: &Acl) -> bool {
+pub(super) fn is_own_prefix(acl: &Acl) -> bool {
     let is_prefix = |resource| own(resource, &acl.user)[1] == acl.pattern;
     acl.permission == Permission::Allow && (is_prefix(Group) || is_prefix(TransactionalId))
 }
 
 /// The ACLs that deny a user everything.
-pub fn blocking(user: &str) -> Vec<Acl> {
+pub(super) fn blocking(user: &str) -> Vec<Acl> {
     everything().map(|pattern| Acl::deny(user, All, pattern)).into()
 }
 

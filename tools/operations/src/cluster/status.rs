@@ -36,6 +36,8 @@ pub struct ClusterStatus {
     pub brokers: Vec<BrokerStatus>,
     /// The brokers with replicas that are not in sync.
     pub behind: Vec<CatchUp>,
+    /// One message for each default for topics in which the brokers differ.
+    pub differing_defaults: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -76,7 +78,7 @@ pub struct DirectoryStatus {
 }
 
 impl ClusterStatus {
-    pub fn of(inspection: &Inspection) -> Self {
+    pub async fn of(inspection: &Inspection) -> Self {
         let Inspection { survey, behind, voters, moves, .. } = inspection;
         let moves = moves.as_ref();
         let ClusterSurvey { cluster, silent, .. } = survey;
@@ -98,47 +100,50 @@ impl ClusterStatus {
             balance: moves.and_then(|it| it.balance.clone()),
             partitions_moving: moves.map(|it| it.moves.len()),
             balancer: moves.and_then(|it| it.balancer.as_ref()).map(ShownBalancer::of),
-            brokers: cluster.brokers.iter().map(|it| broker(it, inspection)).collect(),
+            brokers: cluster.brokers.iter().map(|it| BrokerStatus::of(it, inspection)).collect(),
             behind: behind.clone(),
+            differing_defaults: inspection.differing_defaults().await,
         }
     }
 }
 
-fn broker(it: &DescribedBroker, inspection: &Inspection) -> BrokerStatus {
-    let survey = &inspection.survey;
-    let answers = !survey.silent.contains(&it.id);
-    let clock = survey.clocks.iter().find(|clock| clock.broker == it.id);
-    let clocks = clock.zip(clocks::reference(&survey.clocks, survey.cluster.controller));
-    BrokerStatus {
-        broker: it.id.get(),
-        id: it.id.get(),
-        epoch: it.epoch.get(),
-        host: it.host.clone(),
-        port: it.port,
-        rack: it.rack.clone(),
-        version: it.version.clone(),
-        state: it.state.clone(),
-        health: ShownState::of(it, answers),
-        answers,
-        draining: inspection.is_draining(it.id),
-        clock_ahead_ms: clocks
-            .map(|(own, reference)| own.ahead_ms.saturating_sub(reference.ahead_ms)),
-        leaders: it.leaders,
-        replicas: it.replicas,
-        directories: it
-            .directories
-            .iter()
-            .map(|one| DirectoryStatus {
-                id: one.id.to_string(),
-                path: one.path.clone(),
-                state: one.state.clone(),
-                reason: one.reason.clone(),
-                total_bytes: one.total_bytes,
-                free_bytes: one.free_bytes,
-                replicas: one.replicas,
-                hangs: one.hangs,
-                troubled: it.troubled.contains(&one.id),
-            })
-            .collect(),
+impl BrokerStatus {
+    pub(super) fn of(it: &DescribedBroker, inspection: &Inspection) -> Self {
+        let survey = &inspection.survey;
+        let answers = !survey.silent.contains(&it.id);
+        let clock = survey.clocks.iter().find(|clock| clock.broker == it.id);
+        let clocks = clock.zip(clocks::reference(&survey.clocks, survey.cluster.controller));
+        Self {
+            broker: it.id.get(),
+            id: it.id.get(),
+            epoch: it.epoch.get(),
+            host: it.host.clone(),
+            port: it.port,
+            rack: it.rack.clone(),
+            version: it.version.clone(),
+            state: it.state.clone(),
+            health: ShownState::of(it, answers),
+            answers,
+            draining: inspection.is_draining(it.id),
+            clock_ahead_ms: clocks
+                .map(|(own, reference)| own.ahead_ms.saturating_sub(reference.ahead_ms)),
+            leaders: it.leaders,
+            replicas: it.replicas,
+            directories: it
+                .directories
+                .iter()
+                .map(|one| DirectoryStatus {
+                    id: one.id.to_string(),
+                    path: one.path.clone(),
+                    state: one.state.clone(),
+                    reason: one.reason.clone(),
+                    total_bytes: one.total_bytes,
+                    free_bytes: one.free_bytes,
+                    replicas: one.replicas,
+                    hangs: one.hangs,
+                    troubled: it.troubled.contains(&one.id),
+                })
+                .collect(),
+        }
     }
 }

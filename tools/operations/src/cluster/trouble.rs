@@ -145,12 +145,10 @@ impl Trouble {
                 it.id
             )
         });
-        let unwell = cluster.brokers.iter().filter_map(|it| self.state(it).warning(it));
+        let unwell = cluster.brokers.iter().filter_map(|it| self.state(it).advice(it));
         let mut warnings: Vec<String> = unwell.chain(restoring).collect();
         warnings.extend(clocks::warnings(&self.clocks, cluster.controller));
-        if self.voters.has_majority() && !self.voters.silent.is_empty() {
-            warnings.push(self.voters.to_string());
-        }
+        warnings.extend(self.missing_voters());
         warnings.extend(cluster.brokers.iter().filter_map(|it| self.offline_replicas(it.id)));
         if cluster.partitions_below_min_isr > 0 {
             warnings.push(format!(
@@ -167,6 +165,20 @@ impl Trouble {
             ));
         }
         warnings
+    }
+
+    /// Says what the absence of voters means while the other voters are a majority.
+    fn missing_voters(&self) -> Option<String> {
+        let voters = &self.voters;
+        let spare = voters.answering.len().checked_sub(voters.majority())?;
+        let next = if spare == 0 { "another voter fails" } else { "the majority is lost" };
+        (!voters.silent.is_empty()).then(|| {
+            format!(
+                "{} of the {} voters answer, which is enough; if {next}, elections and changes of topics wait",
+                voters.answering.len(),
+                voters.voters(),
+            )
+        })
     }
 
     /// Names the replicas that a broker cannot use, the first reason, and the command that helps.
@@ -264,17 +276,25 @@ mod tests {
         };
         let headline = |answering, silent| trouble(answering, silent).headline(&cluster);
         assert_eq!(headline(&[1, 2], &[3]), None);
-        assert_eq!(
-            trouble(&[1, 2], &[3]).warnings(&cluster),
-            [
-                "broker 3 does not answer at 10.0.0.1:9092",
-                "2 of the 3 voters answer, and a majority is 2; no answer from broker 3"
-            ]
+        let warnings = trouble(&[1, 2], &[3]).warnings(&cluster);
+        let [broker, voters] = &warnings[..] else { panic!("{warnings:?}") };
+        assert!(
+            broker.starts_with("broker 3 does not answer at 10.0.0.1:9092\n  hint"),
+            "{broker}"
         );
+        assert!(voters.starts_with("2 of the 3 voters answer, which is enough; if another"));
         assert!(headline(&[1], &[2, 3]).unwrap().contains("broker 1, answers, but"));
         assert!(headline(&[3], &[1, 2]).unwrap().contains("broker 1, is among them"));
         assert!(headline(&[2, 3], &[1]).unwrap().starts_with("controller 1 DOES NOT ANSWER"));
         assert!(headline(&[], &[1]).unwrap().starts_with("controller 1 DOES NOT ANSWER"));
+    }
+
+    #[test]
+    fn broker_that_is_down_has_a_remedy() {
+        let trouble = Trouble { silent: vec![BrokerId::new(3)], ..Trouble::default() };
+        let warning = trouble.warnings(&cluster(["online", "online", "fenced"])).remove(0);
+        assert!(warning.starts_with("broker 3 is down\n  hint: start it again"), "{warning}");
+        assert!(warning.contains("`thalweg cluster remove 3`"), "{warning}");
     }
 
     #[test]

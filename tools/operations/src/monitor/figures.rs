@@ -10,6 +10,7 @@ use super::history::History;
 use super::rate::{Rate, sum};
 use super::sample::Sample;
 use crate::broker_state::{BrokerState, ShownState, directory_trouble};
+use crate::topics::{RecordCount, out_of_sync};
 
 /// Everything that `thalweg top` and the console show.
 #[derive(Debug, Default, Serialize)]
@@ -68,6 +69,9 @@ pub struct Topic {
     pub topic: String,
     pub internal: bool,
     pub records: i64,
+    /// The same for people, who must not take the offsets of a compacted topic for records.
+    #[serde(skip)]
+    pub record_count: RecordCount,
     pub log_bytes: i64,
     /// The released name of `log_bytes`.
     pub bytes: i64,
@@ -85,6 +89,11 @@ pub struct Partition {
     /// The number of in-sync replicas.
     pub in_sync: usize,
     pub replicas: usize,
+    /// Replicas that a move adds do not count.
+    #[serde(skip)]
+    pub is_under_replicated: bool,
+    #[serde(skip)]
+    pub is_moving: bool,
     pub log_start: i64,
     pub high_watermark: i64,
     pub log_bytes: i64,
@@ -196,6 +205,7 @@ fn topic(it: &DescribedTopic, history: &History) -> Topic {
         topic: it.name.clone(),
         internal: it.internal,
         records: partitions.iter().map(|it| (it.high_watermark - it.log_start).max(0)).sum(),
+        record_count: RecordCount::of(it),
         log_bytes,
         bytes: log_bytes,
         records_per_second: sum(partitions.iter().map(|it| it.records_per_second)),
@@ -214,6 +224,8 @@ fn partition(topic: &DescribedTopic, it: &DescribedPartition, history: &History)
         isr: it.isr.iter().map(|id| id.get()).collect(),
         in_sync: it.isr.len(),
         replicas: it.replicas.len(),
+        is_under_replicated: out_of_sync(it).next().is_some(),
+        is_moving: it.moving.is_some(),
         log_start: it.log_start.get(),
         high_watermark: it.high_watermark.get(),
         log_bytes: it.log_bytes,

@@ -4,11 +4,16 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, ErrorCode, Offset, OffsetQuery};
+use thalweg_client::{Admin, DescribedPartition, ErrorCode, Offset, OffsetQuery};
 
 use super::alter::TopicDone;
+use super::count::RecordCount;
+use crate::cluster::FullDisks;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
+
+const NOTHING_FREED: &str = "note: nothing was freed. Deleted records take space until their whole \
+                             segment is deleted, or the disk is full";
 
 /// The new log start of a partition.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -65,6 +70,56 @@ pub async fn plan_deletion(
     Ok(ends.iter().map(|it| (it.partition.get(), before.min(it.offset))).collect())
 }
 
+/// The records that a deletion would remove at this moment.
+#[derive(Clone, Debug)]
+pub struct DeletionPreview {
+    pub records: RecordCount,
+    pub ranges: Vec<DeletedRange>,
+}
+
+/// The offsets of a partition that a deletion removes, up to `new_start`, and those that it keeps.
+#[derive(Clone, Copy, Debug)]
+pub struct DeletedRange {
+    pub partition: i32,
+    pub log_start: Offset,
+    pub new_start: Offset,
+    pub high_watermark: Offset,
+}
+
+impl DeletionPreview {
+    /// Describes the result of [`plan_deletion`].
+    pub async fn of(admin: &Admin, topic: &str, plan: &[(i32, Offset)]) -> Result<Self, Failure> {
+        let described = admin.describe_topic(topic).await?;
+        let plan: BTreeMap<i32, Offset> = plan.iter().copied().collect();
+        let new_start = |it: &DescribedPartition| match *plan.get(&it.partition.get())? {
+            Offset::NONE => Some(it.high_watermark),
+            before => Some(before.max(it.log_start)),
+        };
+        let mut ranges = Vec::new();
+        for it in &described.partitions {
+            let Some(new_start) = new_start(it) else { continue };
+            let DescribedPartition { partition, log_start, high_watermark, .. } = *it;
+            let place = format!("partition {partition} of topic {topic}");
+            if high_watermark < Offset::ZERO {
+                let text = format!("{place} has no leader that answers; nothing was deleted");
+                return Err(Failure::new(FailureKind::Unavailable, text));
+            }
+            if new_start > high_watermark {
+                let text = format!("{place} ends at {high_watermark}; nothing was deleted");
+                return Err(Failure::new(FailureKind::Refused(ErrorCode::OffsetOutOfRange), text));
+            }
+            let partition = partition.get();
+            ranges.push(DeletedRange { partition, log_start, new_start, high_watermark });
+        }
+        Ok(Self { records: RecordCount::below(&described, new_start), ranges })
+    }
+
+    /// The plan for exactly these records. Records that arrive after the preview stay.
+    pub fn plan(&self) -> Vec<(i32, Offset)> {
+        self.ranges.iter().map(|range| (range.partition, range.new_start)).collect()
+    }
+}
+
 /// Carries out the result of [`plan_deletion`].
 pub async fn delete_records(
     admin: &Admin,
@@ -82,6 +137,18 @@ pub async fn delete_records(
         start.freed_bytes = sizes.map(|(before, after)| before.saturating_sub(*after));
     }
     Ok(starts)
+}
+
+/// Says if a deletion has freed no space. `full_disks` must be from before the deletion.
+pub async fn space_warnings(
+    admin: &Admin,
+    full_disks: FullDisks,
+    starts: &[NewStart],
+) -> Vec<String> {
+    if full_disks.is_empty() && starts.iter().all(|it| it.freed_bytes == Some(0)) {
+        return vec![NOTHING_FREED.to_owned()];
+    }
+    full_disks.not_freed(admin).await
 }
 
 /// The sizes of the partitions whose leaders tell them.

@@ -20,6 +20,16 @@ pub async fn lagging(admin: &Admin, topic: &DescribedTopic) -> Vec<(PartitionInd
     lagging
 }
 
+/// The replicas that a partition had before its move, if it has one.
+fn settled(partition: &DescribedPartition) -> &[BrokerId] {
+    partition.moving.as_ref().map_or(&partition.replicas, |moving| &moving.from)
+}
+
+/// The replicas that make a partition under-replicated. A replica that a move adds is expected to be behind.
+pub fn out_of_sync(partition: &DescribedPartition) -> impl Iterator<Item = &BrokerId> {
+    settled(partition).iter().filter(|id| !partition.isr.contains(id))
+}
+
 /// Describes the problem of a partition; empty if there is none.
 pub fn trouble(
     it: &DescribedPartition,
@@ -38,15 +48,13 @@ pub fn trouble(
         };
     }
     let mut trouble: Vec<String> = it.error.iter().map(ToString::to_string).collect();
-    // A replica that a move adds is expected to be behind.
-    let settled = it.moving.as_ref().map_or(&it.replicas, |moving| &moving.from);
     trouble.extend(it.moving.iter().map(|it| format!("moving to {}", values::brokers(&it.to))));
-    let behind: Vec<_> = settled.iter().filter(|id| !it.isr.contains(id)).collect();
+    let behind: Vec<_> = out_of_sync(it).collect();
     if !behind.is_empty() {
         trouble.push(format!("not in sync: {}", list(behind)));
     }
     // While a topic grows, its minimum counts as the number of replicas that it has so far.
-    let insync_replicas_min = insync_replicas_min.min(settled.len());
+    let insync_replicas_min = insync_replicas_min.min(settled(it).len());
     if it.isr.len() < insync_replicas_min {
         let in_sync = it.isr.len();
         trouble.push(format!(

@@ -3,19 +3,30 @@
 //! Only the broker decides which topics and settings are valid.
 
 mod alter;
+mod count;
 mod create;
 mod delete;
 mod describe;
 mod health;
 mod list;
+mod loss;
+mod selection;
 mod settings;
 mod sources;
+mod units;
 
 pub use alter::{Factor, TopicChange, TopicDone, alter, moved_keys_note};
+pub use count::RecordCount;
 pub use create::{TopicCreation, TopicRequest, create};
-pub use delete::{NewStart, before, delete, delete_records, plan_deletion};
+pub use delete::{
+    DeletedRange, DeletionPreview, NewStart, before, delete, delete_records, plan_deletion,
+    space_warnings,
+};
 pub use describe::{PartitionDescription, TopicDescription, TopicSetting};
-pub use health::{lagging, placement, trouble};
+pub use health::{lagging, out_of_sync, placement, trouble};
 pub use list::{ListedTopic, TopicNames, TopicSummary, list};
+pub use loss::{losses, losses_by_defaults};
+pub use selection::{is_pattern, select};
 pub use settings::{MINIMUM, insync_replicas_min, seconds_warnings};
 pub use sources::SettingSources;
+pub use units::{Quantity, readable_value, typed_value};

@@ -1,0 +1,28 @@
+//! Sends changes of users, ACLs and quotas.
+
+use thalweg_client::access::{Acl, AclFilter};
+use thalweg_client::{AccessChange, Admin};
+
+use crate::{Failure, Warned};
+
+pub(super) fn additions(acls: &[Acl]) -> Vec<AccessChange> {
+    acls.iter().cloned().map(AccessChange::AddAcl).collect()
+}
+
+pub(super) fn removals(acls: &[Acl]) -> Vec<AccessChange> {
+    acls.iter().map(|acl| AccessChange::RemoveAcls(AclFilter::exactly(acl))).collect()
+}
+
+/// Makes the changes, and returns `result` with a warning for each broker that lacks them so far.
+pub(super) async fn alter<T>(
+    admin: &Admin,
+    changes: Vec<AccessChange>,
+    result: T,
+) -> Result<Warned<T>, Failure> {
+    let warnings = admin.alter_access(changes).await?.lagging.into_iter().map(|broker| {
+        format!(
+            "warning: broker {broker} has not confirmed the change, and may still apply the former rules"
+        )
+    });
+    Ok(Warned { result, warnings: warnings.collect() })
+}

@@ -1,0 +1,43 @@
+//! Parses users, topics and operations as people type them.
+
+use thalweg_client::access::{Operation, WILDCARD};
+
+use crate::wording::MORE_TOPICS;
+
+/// Parses a user's name, with or without the prefix that Kafka's tools need.
+pub fn user_name(text: &str) -> Result<String, String> {
+    match text.strip_prefix("User:").unwrap_or(text) {
+        "" => Err("a user's name cannot be empty".to_owned()),
+        name => Ok(name.to_owned()),
+    }
+}
+
+/// Parses a topic or a prefix. A mistyped pattern would be stored and match nothing.
+pub fn topic_pattern(text: &str) -> Result<String, String> {
+    let is_allowed = |char: char| char.is_ascii_alphanumeric() || matches!(char, '.' | '_' | '-');
+    if !text.is_empty() && text.strip_suffix(WILDCARD).unwrap_or(text).chars().all(is_allowed) {
+        return Ok(text.to_owned());
+    }
+    Err(format!(
+        "expected one topic such as orders, a prefix such as 'payments.*', or '*'; {MORE_TOPICS}"
+    ))
+}
+
+pub fn operation(text: &str) -> Result<Operation, String> {
+    Operation::from_name(text).ok_or_else(|| {
+        let names: Vec<&str> = Operation::ALL.iter().map(|it| it.name()).collect();
+        format!("expected one of {}", names.join(", "))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mistyped_patterns_are_refused() {
+        for name in ["", "a*b", "*.events", "a,b", "a b"] {
+            assert!(topic_pattern(name).is_err(), "{name}");
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Sets and removes the limits of users and client ids.
+
+use clap::ValueEnum;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use thalweg_client::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, WILDCARD};
+use thalweg_client::{AccessChange, Admin};
+
+use super::alter::alter;
+use crate::{Failure, FailureKind, Warned, values};
+
+/// A kind of quota, as commands and forms name it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Limit {
+    Produce,
+    Consume,
+    RequestPercentage,
+    Connections,
+}
+
+impl Limit {
+    pub const fn of(key: QuotaKey) -> Self {
+        match key {
+            QuotaKey::ProducerByteRate => Self::Produce,
+            QuotaKey::ConsumerByteRate => Self::Consume,
+            QuotaKey::RequestPercentage => Self::RequestPercentage,
+            QuotaKey::ConnectionsMax => Self::Connections,
+        }
+    }
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Produce => "produce",
+            Self::Consume => "consume",
+            Self::RequestPercentage => "request-percentage",
+            Self::Connections => "connections",
+        }
+    }
+}
+
+/// One limit of a user, a client id, or both together.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ShownQuota<'a> {
+    /// `*` stands for each user without a quota of its own.
+    pub user: Option<&'a str>,
+    pub client_id: Option<&'a str>,
+    pub key: &'static str,
+    pub value: f64,
+}
+
+impl<'a> From<&'a Quota> for ShownQuota<'a> {
+    fn from(quota: &'a Quota) -> Self {
+        let typed = |name: &'a QuotaName| match name {
+            QuotaName::Default => WILDCARD,
+            QuotaName::Named(name) => name.as_str(),
+        };
+        Self {
+            user: quota.entity.user.as_ref().map(typed),
+            client_id: quota.entity.client_id.as_ref().map(typed),
+            key: quota.key.name(),
+            value: quota.value.get(),
+        }
+    }
+}
+
+/// The clients with these names, of which `*` stands for each name without a quota of its own.
+pub fn quota_entity(user: Option<String>, client_id: Option<String>) -> QuotaEntity {
+    let name =
+        |name: String| if name == WILDCARD { QuotaName::Default } else { QuotaName::Named(name) };
+    QuotaEntity { user: user.map(name), client_id: client_id.map(name) }
+}
+
+/// Parses bytes per second, such as `10MiB` or `10MiB/s`.
+pub fn byte_rate(text: &str) -> Result<QuotaValue, String> {
+    let bytes = values::bytes(text.strip_suffix("/s").unwrap_or(text))?;
+    Ok(QuotaValue::from_whole(u64::try_from(bytes).unwrap_or(u64::MAX)))
+}
+
+pub fn quota_in_words(Quota { key, value, .. }: &Quota) -> String {
+    match key {
+        QuotaKey::ProducerByteRate => format!("produce {}/s", values::size(value.whole())),
+        QuotaKey::ConsumerByteRate => format!("consume {}/s", values::size(value.whole())),
+        QuotaKey::RequestPercentage => format!("{value} % of a thread"),
+        QuotaKey::ConnectionsMax => values::count(value.whole(), "connection"),
+    }
+}
+
+/// Sets the limits that have a value. The other limits stay.
+pub async fn set_quotas(
+    admin: &Admin,
+    entity: &QuotaEntity,
+    limits: &[(QuotaKey, Option<QuotaValue>)],
+) -> Result<Warned<Vec<Quota>>, Failure> {
+    let quotas = limits
+        .iter()
+        .filter_map(|&(key, value)| Some(Quota { entity: entity.clone(), key, value: value? }));
+    let quotas: Vec<Quota> = quotas.collect();
+    if quotas.is_empty() {
+        return Err(Failure::usage("name at least one limit"));
+    }
+    quotas.iter().try_for_each(Quota::check).map_err(|error| Failure::usage(error.to_string()))?;
+    alter(admin, quotas.iter().cloned().map(AccessChange::SetQuota).collect(), quotas).await
+}
+
+/// Removes the limits in `only`, or all limits if it is empty.
+pub async fn remove_quotas(
+    admin: &Admin,
+    entity: &QuotaEntity,
+    only: &[Limit],
+) -> Result<Warned<Vec<Quota>>, Failure> {
+    let mut quotas = admin.list_quotas().await?;
+    quotas.retain(|it| {
+        it.entity == *entity && (only.is_empty() || only.contains(&Limit::of(it.key)))
+    });
+    if quotas.is_empty() {
+        return Err(Failure::new(
+            FailureKind::NotFound,
+            format!(
+                "there is no such quota for {entity}\n  hint: `thalweg quota list` shows what there is"
+            ),
+        ));
+    }
+    let removal = |it: &Quota| AccessChange::RemoveQuota { entity: entity.clone(), key: it.key };
+    alter(admin, quotas.iter().map(removal).collect(), quotas).await
+}

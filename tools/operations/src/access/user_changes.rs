@@ -1,0 +1,141 @@
+//! Adds and removes users, and changes their passwords and roles. Each change returns the ACLs
+//! that it concerns.
+
+use thalweg_client::access::{ADMIN, ANONYMOUS, Acl, AclFilter, check_user_name};
+use thalweg_client::{AccessChange, Admin};
+
+use super::alter::{additions, alter, removals};
+use super::roles::{Roles, blocking, is_own_prefix};
+use crate::wording::NO_ROLE;
+use crate::{Failure, FailureKind, Warned};
+
+type Changed = Result<Warned<Vec<Acl>>, Failure>;
+
+/// Refuses the built-in user and invalid names. Clients without a login can have ACLs, too.
+pub fn check_changeable(user: &str) -> Result<(), Failure> {
+    match user {
+        ADMIN => Err(Failure::usage(
+            "user admin is built in and has all rights; its password is in the brokers' `access.admin_password_file`",
+        )),
+        ANONYMOUS => Ok(()),
+        _ => check_user_name(user).map_err(|error| Failure::usage(error.to_string())),
+    }
+}
+
+pub async fn add_user(admin: &Admin, user: &str, password: &str, roles: &Roles) -> Changed {
+    check_changeable(user)?;
+    let acls = roles.granted(user);
+    check_overlap(admin, user, &acls).await?;
+    let mut changes = additions(&acls);
+    changes.insert(0, AccessChange::AddUser { user: user.to_owned(), password: password.into() });
+    let mut added = alter(admin, changes, acls).await?;
+    if added.result.is_empty() {
+        added.warnings.push("no role was given; `thalweg user grant` adds roles".to_owned());
+    }
+    Ok(added)
+}
+
+/// Refuses a name if one user's groups and transactional ids, `NAME.*`, would include those of another user.
+async fn check_overlap(admin: &Admin, name: &str, granted: &[Acl]) -> Result<(), Failure> {
+    let (users, acls) =
+        tokio::try_join!(admin.list_users(), admin.list_acls(AclFilter::default()))?;
+    let mut others =
+        users.iter().map(|it| it.name.as_str()).chain(acls.iter().map(|it| it.user.as_str()));
+    let covers = |acl: &Acl, user: &str| user.starts_with(&acl.pattern.name) && is_own_prefix(acl);
+    let covered = acls.iter().find(|acl| covers(acl, name)).map(|acl| (acl.user.as_str(), name));
+    let covering = others.find(|other| granted.iter().any(|acl| covers(acl, other)));
+    let Some((owner, other)) = covered.or(covering.map(|other| (name, other))) else {
+        return Ok(());
+    };
+    Err(Failure::new(
+        FailureKind::Conflict,
+        format!(
+            "the groups and transactional ids {owner}.* of user {owner} would include those of user {other}\n  hint: choose \
+         another name, such as with - instead of the dot, or add single rights with `thalweg acl add`"
+        ),
+    ))
+}
+
+/// The ACLs of at least one role.
+fn named_acls(user: &str, roles: &Roles) -> Result<Vec<Acl>, Failure> {
+    let acls = roles.granted(user);
+    if acls.is_empty() {
+        return Err(Failure::usage(NO_ROLE));
+    }
+    check_changeable(user)?;
+    Ok(acls)
+}
+
+pub async fn grant(admin: &Admin, user: &str, roles: &Roles) -> Changed {
+    let acls = named_acls(user, roles)?;
+    if acls.iter().any(is_own_prefix) {
+        check_overlap(admin, user, &acls).await?;
+    }
+    let lacks_password =
+        user != ANONYMOUS && !admin.list_users().await?.iter().any(|it| it.name == user);
+    let mut granted = alter(admin, additions(&acls), acls).await?;
+    if lacks_password {
+        granted.warnings.push(format!(
+            "user {user} has no password, so the roles apply to certificates and tokens with this name"
+        ));
+    }
+    Ok(granted)
+}
+
+pub async fn revoke(admin: &Admin, user: &str, roles: &Roles) -> Changed {
+    named_acls(user, roles)?;
+    let has = admin.list_acls(AclFilter::of_user(user)).await?;
+    let acls = roles.revoked(user, &has).map_err(|missing| {
+        Failure::new(FailureKind::NotFound, format!(
+            "there is no ACL to {missing}, so nothing was changed\n  hint: `thalweg user list` shows the roles; \
+             `thalweg acl add --deny` makes an exception from a wider one"
+        ))
+    })?;
+    alter(admin, removals(&acls), acls).await
+}
+
+/// Closes the user's connections.
+pub async fn set_password(admin: &Admin, user: &str, password: &str) -> Changed {
+    check_changeable(user)?;
+    let acls = admin.list_acls(AclFilter::of_user(user)).await?;
+    let change = AccessChange::SetPassword { user: user.to_owned(), password: password.into() };
+    alter(admin, vec![change], acls).await
+}
+
+/// Denies the user everything, whatever its roles are.
+pub async fn block(admin: &Admin, user: &str) -> Changed {
+    check_changeable(user)?;
+    let acls = blocking(user);
+    if let Some(Acl { operation, pattern, .. }) = acls.first()
+        && admin
+            .explain_access(user, *operation, pattern.resource, &pattern.name, None)
+            .await?
+            .super_user
+    {
+        return Err(Failure::new(
+            FailureKind::Conflict,
+            format!(
+                "no ACL can block user {user}: remove it from the brokers' `access.super_users` first"
+            ),
+        ));
+    }
+    alter(admin, additions(&acls), acls).await
+}
+
+pub async fn unblock(admin: &Admin, user: &str) -> Changed {
+    check_changeable(user)?;
+    let has = admin.list_acls(AclFilter::of_user(user)).await?;
+    let mut acls = blocking(user);
+    acls.retain(|acl| has.contains(acl));
+    if acls.is_empty() {
+        return Err(Failure::new(FailureKind::Conflict, format!("user {user} is not blocked")));
+    }
+    alter(admin, removals(&acls), acls).await
+}
+
+/// Removes the user's password, ACLs and quotas.
+pub async fn remove_user(admin: &Admin, user: &str) -> Changed {
+    check_changeable(user)?;
+    let acls = admin.list_acls(AclFilter::of_user(user)).await?;
+    alter(admin, vec![AccessChange::RemoveUser { user: user.to_owned() }], acls).await
+}

@@ -1,0 +1,69 @@
+//! Describes one broker: its state, its disks and its settings.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_client::{Admin, BrokerSetting};
+
+use super::inspection::inspect;
+use super::status::BrokerStatus;
+use crate::broker_state::BrokerState;
+use crate::topics::readable_value;
+use crate::{Failure, FailureKind, values};
+
+/// A broker with its settings.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct BrokerDescription {
+    #[serde(flatten)]
+    pub status: BrokerStatus,
+    /// The broker's problem with its remedy, if there is a problem.
+    pub problem: Option<String>,
+    pub settings: Vec<ShownSetting>,
+    /// The reason why the settings are missing.
+    pub settings_error: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ShownSetting {
+    pub key: String,
+    /// Empty if the setting is not set.
+    pub value: String,
+    /// `default`, `broker` or `cluster`.
+    pub source: String,
+    pub doc: String,
+}
+
+impl ShownSetting {
+    pub fn is_default(&self) -> bool {
+        self.source == "default"
+    }
+
+    /// The value with its unit.
+    pub fn readable_value(&self) -> String {
+        readable_value(&self.key, &self.value)
+    }
+}
+
+/// A broker that does not answer, or refuses its settings, is described without them.
+pub async fn describe_broker(admin: &Admin, id: i32) -> Result<BrokerDescription, Failure> {
+    let inspection = inspect(admin).await?;
+    let brokers = &inspection.survey.cluster.brokers;
+    let Some(broker) = brokers.iter().find(|it| it.id.get() == id) else {
+        let known = values::brokers(&brokers.iter().map(|it| it.id).collect::<Vec<_>>());
+        let text = format!("there is no broker {id}; the brokers are {known}");
+        return Err(Failure::new(FailureKind::NotFound, text));
+    };
+    let status = BrokerStatus::of(broker, &inspection);
+    let settings = if status.answers {
+        admin.broker_settings(broker).await.map_err(|error| Failure::from(error).into_text())
+    } else {
+        Err(format!("only broker {id} knows its settings, and it does not answer"))
+    };
+    let shown =
+        |BrokerSetting { key, value, source, doc, .. }| ShownSetting { key, value, source, doc };
+    Ok(BrokerDescription {
+        problem: BrokerState::of(broker, status.answers).advice(broker),
+        status,
+        settings_error: settings.as_ref().err().cloned(),
+        settings: settings.into_iter().flatten().map(shown).collect(),
+    })
+}

@@ -1,0 +1,227 @@
+//! Says which records a change of settings deletes, so that people can be asked first.
+//!
+//! A change counts if it keeps less than before and the topic has records, even if none of them is
+//! due yet. Retention deletes whole segments, so all numbers are upper bounds.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use thalweg_base::config::{Defaults, TopicConfig, TopicOverrides};
+use thalweg_client::{
+    Admin, ConfigSource, DescribedPartition, DescribedTopic, Offset, OffsetQuery, TimestampMs,
+};
+
+use super::alter::TopicChange;
+use super::count::RecordCount;
+use super::units::Quantity;
+use crate::clock::wall_clock;
+use crate::{Failure, values};
+
+/// The settings that decide which records a topic keeps.
+const DECISIVE: [&str; 5] = [
+    "cleanup.policy",
+    "delete.retention.ms",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+];
+
+/// The time for finding the old records of a topic. After it, all records count as old.
+const LOOKUP_MAX: Duration = Duration::from_secs(2);
+
+/// New values of decisive settings. `None` stands for a default that is not known.
+type NewValues = BTreeMap<String, Option<String>>;
+
+/// A way in which new settings keep less than the former settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Restriction {
+    Age { ms: u64 },
+    Size { bytes: u64 },
+    Compaction,
+    EarlierCompaction,
+}
+
+/// One sentence for each way in which the change deletes records of one of these topics.
+pub async fn losses(
+    admin: &Admin,
+    topics: &[String],
+    change: &TopicChange,
+) -> Result<Vec<String>, Failure> {
+    let set = change.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+    let mut new = decisive(set, change.resets.iter().map(String::as_str));
+    if new.is_empty() {
+        return Ok(Vec::new());
+    }
+    if new.values().any(Option::is_none) {
+        let defaults = applied_defaults(admin).await.unwrap_or_default();
+        for (key, value) in new.iter_mut().filter(|(_, value)| value.is_none()) {
+            *value = defaults.get(&Defaults::name_of(key)).cloned();
+        }
+    }
+    let mut losses = Vec::new();
+    for name in topics {
+        let (topic, mut new) = (admin.describe_topic(name).await?, new.clone());
+        new.retain(|key, _| !change.resets.contains(key) || sets_itself(&topic, key));
+        losses.extend(of_topic(admin, &topic, &new).await);
+    }
+    Ok(losses)
+}
+
+/// Like [`losses`], for a change of the cluster's settings, among which are the defaults of all
+/// topics.
+pub async fn losses_by_defaults(
+    admin: &Admin,
+    settings: &[(String, String)],
+    resets: &[String],
+) -> Result<Vec<String>, Failure> {
+    let set =
+        settings.iter().filter_map(|(name, value)| Some((Defaults::topic_key(name)?, &**value)));
+    let new = decisive(set, resets.iter().filter_map(|name| Defaults::topic_key(name)));
+    if new.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut losses = Vec::new();
+    for topic in admin.describe_topics().await?.iter().filter(|topic| !topic.internal) {
+        let mut new = new.clone();
+        new.retain(|key, _| !sets_itself(topic, key));
+        losses.extend(of_topic(admin, topic, &new).await);
+    }
+    Ok(losses)
+}
+
+fn decisive<'a>(
+    set: impl Iterator<Item = (&'a str, &'a str)>,
+    resets: impl Iterator<Item = &'a str>,
+) -> NewValues {
+    let all = set.map(|(key, value)| (key, Some(value))).chain(resets.map(|key| (key, None)));
+    let decisive = all.filter(|(key, _)| DECISIVE.contains(key));
+    decisive.map(|(key, value)| (key.to_owned(), value.map(str::to_owned))).collect()
+}
+
+fn sets_itself(topic: &DescribedTopic, key: &str) -> bool {
+    topic.configs.iter().any(|it| it.key == key && it.source == ConfigSource::Topic)
+}
+
+/// The settings of any broker: all brokers apply the same defaults for deleting records.
+async fn applied_defaults(admin: &Admin) -> Option<BTreeMap<String, String>> {
+    let survey = admin.survey().await.ok()?;
+    let broker = survey.cluster.brokers.iter().find(|it| !survey.silent.contains(&it.id))?;
+    let settings = admin.broker_settings(broker).await.ok()?;
+    Some(settings.into_iter().map(|it| (it.key, it.value)).collect())
+}
+
+async fn of_topic(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec<String> {
+    let (name, records) = (&topic.name, RecordCount::of(topic));
+    if records.is_zero() {
+        return Vec::new();
+    }
+    let mut entries: BTreeMap<_, _> =
+        topic.configs.iter().map(|it| (it.key.clone(), it.value.clone())).collect();
+    let before = TopicConfig::resolve(&TopicOverrides::new(), &entries);
+    let mut effects = Vec::new();
+    for (key, value) in new {
+        match value {
+            Some(value) => drop(entries.insert(key.clone(), value.clone())),
+            None => effects.push(format!(
+                "gets the brokers' default for {key}, which is not known here and may keep less"
+            )),
+        }
+    }
+    let after = TopicConfig::resolve(&TopicOverrides::new(), &entries);
+    for restriction in restrictions(&before, &after) {
+        effects.push(describe(admin, topic, restriction).await);
+    }
+    effects.iter().map(|effect| format!("Topic {name}, with {records}, {effect}.")).collect()
+}
+
+fn restrictions(before: &TopicConfig, after: &TopicConfig) -> Vec<Restriction> {
+    let lowered = |limit: fn(&TopicConfig) -> i64| {
+        let in_force = |config: &TopicConfig| {
+            u64::try_from(limit(config)).ok().filter(|_| config.cleanup_policy.deletes())
+        };
+        in_force(after).filter(|new| in_force(before).is_none_or(|former| *new < former))
+    };
+    let is_earlier = after.min_compaction_lag_ms < before.min_compaction_lag_ms
+        || after.delete_retention_ms < before.delete_retention_ms;
+    let compaction = match (before.cleanup_policy.compacts(), after.cleanup_policy.compacts()) {
+        (false, true) => Some(Restriction::Compaction),
+        (true, true) if is_earlier => Some(Restriction::EarlierCompaction),
+        _ => None,
+    };
+    let age = lowered(|it| it.retention_ms).map(|ms| Restriction::Age { ms });
+    let size = lowered(|it| it.retention_bytes).map(|bytes| Restriction::Size { bytes });
+    [age, size, compaction].into_iter().flatten().collect()
+}
+
+async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restriction) -> String {
+    match restriction {
+        Restriction::Age { ms } => {
+            let (limit, older) = (Quantity::Duration.print(ms), older_than(admin, topic, ms).await);
+            if older.is_zero() {
+                return format!("keeps records for only {limit}: none is that old yet");
+            }
+            format!("keeps records for only {limit}: it loses {} now", older.at_most())
+        }
+        Restriction::Size { bytes } => {
+            let sizes = topic.partitions.iter().filter_map(|it| u64::try_from(it.log_bytes).ok());
+            let effect = match sizes.map(|size| size.saturating_sub(bytes)).sum::<u64>() {
+                0 => "none is that large yet".to_owned(),
+                excess => {
+                    format!("it loses up to {} of its oldest records now", values::size(excess))
+                }
+            };
+            format!("keeps only {} in each partition: {effect}", Quantity::Size.print(bytes))
+        }
+        Restriction::Compaction => {
+            "is compacted: it loses all records but the last of each key".to_owned()
+        }
+        Restriction::EarlierCompaction => {
+            "loses outdated records or tombstones earlier than before".to_owned()
+        }
+    }
+}
+
+/// The records before the first record of each partition that is at most `ms` old.
+async fn older_than(admin: &Admin, topic: &DescribedTopic, ms: u64) -> RecordCount {
+    let limit = TimestampMs::new(wall_clock().get().saturating_sub_unsigned(ms).max(0));
+    let lookup = admin.list_offsets(&topic.name, OffsetQuery::AtOrAfter(limit));
+    let listed = tokio::time::timeout(LOOKUP_MAX, lookup).await.ok().and_then(Result::ok);
+    let recent = listed.into_iter().flatten().filter(|it| it.offset >= Offset::ZERO);
+    let first_recent: BTreeMap<_, _> = recent.map(|it| (it.partition, it.offset)).collect();
+    RecordCount::below(topic, |it: &DescribedPartition| {
+        Some(first_recent.get(&it.partition).copied().unwrap_or(it.high_watermark))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Restriction::{Age, Compaction, EarlierCompaction, Size};
+    use super::*;
+
+    fn config(settings: &str) -> TopicConfig {
+        let entries = settings.split_whitespace().map(|it| values::pair(it).unwrap());
+        TopicConfig::resolve(&TopicOverrides::new(), &entries.collect())
+    }
+
+    #[test]
+    fn only_settings_that_keep_less_are_restrictions() {
+        let (compact, week) = ("cleanup.policy=compact", Age { ms: 604_800_000 });
+        for (before, after, expected) in [
+            ("", "retention.ms=7", Some(Age { ms: 7 })),
+            ("", "retention.ms=8d", None),
+            ("", "retention.ms=-1", None),
+            ("retention.ms=-1", "", Some(week)),
+            ("", "retention.bytes=1KiB", Some(Size { bytes: 1_024 })),
+            ("retention.bytes=1KiB", "retention.bytes=1MiB", None),
+            ("", compact, Some(Compaction)),
+            (compact, "cleanup.policy=compact,delete", Some(week)),
+            ("cleanup.policy=", "", Some(week)),
+            (compact, "cleanup.policy=compact retention.ms=1", None),
+            (compact, "cleanup.policy=compact delete.retention.ms=1", Some(EarlierCompaction)),
+            ("", "delete.retention.ms=1", None),
+        ] {
+            let found = restrictions(&config(before), &config(after));
+            assert_eq!(found, Vec::from_iter(expected), "from {before:?} to {after:?}");
+        }
+    }
+}
