@@ -35,6 +35,15 @@ pub(crate) fn ask_people(console: &Console, question: &str) -> Result<(), Failur
     if can_ask(console) { ask(console, question) } else { Ok(()) }
 }
 
+/// Prints the consequences of a change, and asks whether to make it. Without any, asks nothing.
+pub(crate) fn ask_about(console: &Console, consequences: &[String]) -> Result<(), Failure> {
+    if consequences.is_empty() {
+        return Ok(());
+    }
+    console.note(&format!("After this change:\n  {}", consequences.join("\n  ")));
+    ask(console, "Deleted records cannot be restored. Go on?")
+}
+
 /// Whether there is a terminal for a question and its answer.
 pub(crate) fn can_ask(console: &Console) -> bool {
     console.errors_are_terminal() && io::IsTerminal::is_terminal(&io::stdin())

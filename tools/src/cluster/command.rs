@@ -3,6 +3,7 @@
 use clap::Subcommand;
 use thalweg_operations::failure::Failure;
 
+use super::broker::BrokerArgs;
 use super::check::CheckArgs;
 use super::elect::ElectArgs;
 use super::moves::{DrainArgs, MoveArgs, MovesArgs, RetireArgs};
@@ -22,6 +23,8 @@ use crate::runtime::runtime;
 pub(crate) enum ClusterCommand {
     /// Show brokers, their log directories, lagging replicas, and problems
     Status(StatusArgs),
+    /// Show one broker with its log directories and its settings
+    Broker(BrokerArgs),
     /// Check that the cluster is healthy, or that a broker may be stopped; the exit code is 1 if not
     Check(CheckArgs),
     /// Show or change the settings of the whole cluster: the balancer, healing, the speed of moves
@@ -56,6 +59,7 @@ impl ClusterCommand {
         runtime()?.block_on(async {
             match self {
                 Self::Status(args) => args.run(console).await,
+                Self::Broker(args) => args.run(console).await,
                 Self::Check(args) => args.run(console).await,
                 Self::Set(args) => args.run(console).await,
                 Self::Move(args) => args.run(console).await,

@@ -1,6 +1,7 @@
 //! `thalweg cluster`: shows and checks brokers, disks and replicas; elects leaders, moves and rebuilds replicas, chooses
 //! voters, drains and removes brokers, changes the cluster's settings, recovers the controller.
 
+mod broker;
 mod check;
 mod command;
 mod elect;

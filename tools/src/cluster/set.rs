@@ -7,8 +7,9 @@ use serde::Serialize;
 use thalweg_broker::config::Defaults;
 use thalweg_client::{AlterCluster, ClusterSetting};
 use thalweg_operations::failure::Failure;
-use thalweg_operations::values;
+use thalweg_operations::{topics, values};
 
+use crate::confirm::{ask_about, can_ask};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::table::Table;
@@ -37,6 +38,9 @@ pub(crate) struct SetArgs {
     /// A setting to reset to its default, or to the value in the brokers' configurations
     #[arg(long = "reset", value_name = "KEY", add = ArgValueCandidates::new(keys))]
     resets: Vec<String>,
+    /// Do not ask for confirmation on a terminal if a default for topics deletes records
+    #[arg(short, long)]
+    yes: bool,
     #[command(flatten)]
     connect: Connect,
 }
@@ -67,7 +71,12 @@ impl SetArgs {
         let settings = if self.settings.is_empty() && self.resets.is_empty() {
             admin.cluster_settings().await?
         } else {
-            admin.alter_cluster(self.change(console)?).await?
+            let change = self.change(console)?;
+            if !self.yes && can_ask(console) {
+                let losses = topics::losses_by_defaults(&admin, &self.settings, &self.resets);
+                ask_about(console, &losses.await?)?;
+            }
+            admin.alter_cluster(change).await?
         };
         let settings: Vec<_> = settings.iter().map(shown).collect();
         if console.is_json() {

@@ -26,7 +26,7 @@ impl StatusArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let inspection = inspect(&self.connect.client()?.admin()).await?;
         if console.is_json() {
-            return console.json(&ClusterStatus::of(&inspection));
+            return console.json(&ClusterStatus::of(&inspection).await);
         }
         table(&inspection, &inspection.trouble().await, console)?;
         for line in inspection.differing_defaults().await {

@@ -8,14 +8,14 @@ use thalweg_operations::topics::{self, Factor, TopicChange, TopicDone, insync_re
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::confirm::{ask, can_ask};
+use crate::confirm::{ask, ask_about, can_ask};
 use crate::connect::Connect;
 use crate::console::Console;
 
 /// Options of `thalweg topic alter`.
 #[derive(Debug, Args)]
 pub(crate) struct AlterArgs {
-    /// The topic's name
+    /// The topic's name; 'payments.*' stands for all topics with this prefix
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     name: String,
     /// The new number of partitions; it can only grow, and many keys then belong to other partitions
@@ -24,7 +24,7 @@ pub(crate) struct AlterArgs {
     /// The new number of replicas of each partition; new ones are copied in the background. With auto, it grows with the cluster
     #[arg(short, long, value_name = "COUNT", allow_negative_numbers = true)]
     replication_factor: Option<Factor>,
-    /// A setting to change, such as retention.ms=86400000
+    /// A setting to change, such as retention.ms=7d
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = values::pair)]
     configs: Vec<(String, String)>,
     /// A setting to reset to its default
@@ -33,7 +33,7 @@ pub(crate) struct AlterArgs {
     /// Only check whether the change is possible
     #[arg(long, visible_alias = "dry-run")]
     validate: bool,
-    /// Do not ask for confirmation on a terminal if the replication factor falls
+    /// Do not ask for confirmation on a terminal if the change deletes records, or copies of them
     #[arg(short, long, conflicts_with = "validate")]
     yes: bool,
     #[command(flatten)]
@@ -49,10 +49,34 @@ impl AlterArgs {
             ));
         }
         let admin = self.connect.client()?.admin();
-        if !self.validate {
-            self.confirm_lower_factor(&admin, console).await?;
+        let names = topics::select(&admin, &self.name).await?;
+        let asks = !self.validate && !self.yes && can_ask(console);
+        let is_pattern = topics::is_pattern(&self.name);
+        if !self.validate && (asks || is_pattern) {
+            // Check all topics first: if one refuses the change, none is changed.
+            let trial = TopicChange { validate: true, ..self.change() };
+            for name in &names {
+                topics::alter(&admin, name, &trial).await?;
+            }
         }
-        let altered = topics::alter(&admin, &self.name, &change).await?;
+        if asks {
+            ask_about(console, &topics::losses(&admin, &names, &change).await?)?;
+            self.confirm_lower_factor(&admin, &names, console).await?;
+        } else if self.validate || is_pattern {
+            // Scripts go on, and need no right to describe the topics.
+            note_losses(
+                &topics::losses(&admin, &names, &change).await.unwrap_or_default(),
+                console,
+            );
+        }
+        for name in &names {
+            self.alter(&admin, name, console).await?;
+        }
+        Ok(())
+    }
+
+    async fn alter(&self, admin: &Admin, name: &str, console: &mut Console) -> Result<(), Failure> {
+        let altered = topics::alter(admin, name, &self.change()).await?;
         for warning in &altered.warnings {
             console.note(warning);
         }
@@ -61,8 +85,8 @@ impl AlterArgs {
             self.replication_factor.filter(|_| !self.validate && !console.is_json())
         {
             // The change is complete, so ignore errors and leave out details that are not available.
-            let described = admin.describe_topic(&self.name).await.ok();
-            console.line(&new_factor(&self.name, factor, described.as_ref()))?;
+            let described = admin.describe_topic(name).await.ok();
+            console.line(&new_factor(name, factor, described.as_ref()))?;
         }
         Ok(())
     }
@@ -77,22 +101,35 @@ impl AlterArgs {
         }
     }
 
-    /// Asks people before copies are deleted. Scripts go on, and need no right to describe the topic.
-    async fn confirm_lower_factor(&self, admin: &Admin, console: &Console) -> Result<(), Failure> {
+    async fn confirm_lower_factor(
+        &self,
+        admin: &Admin,
+        names: &[String],
+        console: &Console,
+    ) -> Result<(), Failure> {
         let Some(Factor::Fixed(count)) = self.replication_factor else { return Ok(()) };
-        if self.yes || !can_ask(console) {
+        let mut lowered = Vec::new();
+        for name in names {
+            let former = admin.describe_topic_metadata(name).await?.replication_factor();
+            if usize::from(count.unsigned_abs()) < former {
+                lowered.push(format!("topic {name} from {former}"));
+            }
+        }
+        if lowered.is_empty() {
             return Ok(());
         }
-        let former = admin.describe_topic(&self.name).await?.replication_factor();
-        if usize::from(count.unsigned_abs()) >= former {
-            return Ok(());
-        }
-        topics::alter(admin, &self.name, &TopicChange { validate: true, ..self.change() }).await?;
         let question = format!(
-            "Lower the replication factor of topic {} from {former} to {count}? This deletes copies of its records.",
-            self.name
+            "Lower the replication factor of {} to {count}? This deletes copies of records.",
+            lowered.join(", ")
         );
         ask(console, &question)
+    }
+}
+
+/// Warns of the records that a change deletes.
+pub(super) fn note_losses(losses: &[String], console: &Console) {
+    for loss in losses {
+        console.note(&format!("warning: after this change: {loss}"));
     }
 }
 

@@ -6,9 +6,10 @@ use clap::{Args, ValueHint};
 use serde::Serialize;
 use thalweg_client::Admin;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::topics::moved_keys_note;
+use thalweg_operations::topics::{self, moved_keys_note};
 use thalweg_operations::values;
 
+use super::alter::note_losses;
 use super::difference::{Change, Difference};
 use super::seconds::note_seconds;
 use super::wanted::{self, WantedTopic};
@@ -73,10 +74,14 @@ impl ApplyArgs {
         for it in changed.iter().filter(|it| it.adds_partitions()) {
             console.note(&moved_keys_note(&it.topic));
         }
+        console.flush()?;
+        for it in changed.iter().filter(|it| !it.is_new) {
+            let names = std::slice::from_ref(&it.topic);
+            note_losses(&topics::losses(&admin, names, &it.new_settings()).await?, console);
+        }
         let is_applied = !self.dry_run && !changed.is_empty();
         if is_applied {
             if !self.yes {
-                console.flush()?;
                 ask(console, "Make these changes?")?;
             }
             for it in &changed {
@@ -89,7 +94,6 @@ impl ApplyArgs {
                 }
             }
         } else if !changed.is_empty() {
-            console.flush()?;
             console.note("nothing was changed: leave out --dry-run to make these changes");
         }
         if console.is_json() {

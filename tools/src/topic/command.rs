@@ -28,7 +28,7 @@ pub(crate) enum TopicCommand {
     Apply(ApplyArgs),
     /// Compact a topic now, so that only the last record of each key remains
     Compact(CompactArgs),
-    /// Delete a topic with all its records
+    /// Delete a topic, or all topics with a prefix, with their records
     Delete(DeleteArgs),
     /// Delete the records below an offset
     DeleteRecords(DeleteRecordsArgs),

@@ -2,26 +2,23 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::Offset;
+use thalweg_client::{Admin, Offset};
 use thalweg_operations::cluster::FullDisks;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::topics;
+use thalweg_operations::topics::{self, DeletionPreview, RecordCount};
 use thalweg_operations::values;
 
 use super::alter::done;
 use crate::complete;
-use crate::confirm::confirm;
+use crate::confirm::{ask, can_ask, confirm};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::table::Table;
 
-const NOTHING_FREED: &str = "note: nothing was freed. Deleted records take space until their whole \
-                             segment is deleted, or the disk is full";
-
 /// Options of `thalweg topic delete`.
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
-    /// The topic's name
+    /// The topic's name; 'payments.*' stands for all topics with this prefix
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     name: String,
     /// Do not ask for confirmation; needed in scripts
@@ -43,7 +40,7 @@ pub(crate) struct DeleteRecordsArgs {
     /// The partition (default: all of them)
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
     partition: Option<i32>,
-    /// Do not ask for confirmation; needed with "end" in scripts
+    /// Do not ask for confirmation on a terminal; needed with "end" in scripts
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -53,33 +50,51 @@ pub(crate) struct DeleteRecordsArgs {
 impl DeleteArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
+        let names = topics::select(&admin, &self.name).await?;
         if !self.yes {
-            // Report a misspelt name before asking for confirmation.
-            let partitions = admin.describe_topic(&self.name).await?.partitions;
-            let records: i64 =
-                partitions.iter().map(|it| it.high_watermark.since(it.log_start)).sum();
-            let what = format!("topic {} with its {}", self.name, values::count(records, "record"));
-            confirm(console, &what, "topic", &self.name)?;
+            self.confirm(&admin, &names, console).await?;
         }
-        done(console, &topics::delete(&admin, &self.name).await?)
+        for name in &names {
+            done(console, &topics::delete(&admin, name).await?)?;
+        }
+        Ok(())
+    }
+
+    /// Reports a misspelt name before it asks.
+    async fn confirm(
+        &self,
+        admin: &Admin,
+        names: &[String],
+        console: &Console,
+    ) -> Result<(), Failure> {
+        let mut described = Vec::new();
+        for name in names {
+            let records = RecordCount::of(&admin.describe_topic(name).await?);
+            described.push(format!("topic {name} with {records}"));
+        }
+        if !topics::is_pattern(&self.name) {
+            return confirm(console, &described.concat(), "topic", &self.name);
+        }
+        console.note(&described.join("\n"));
+        let what = format!("the {} above", values::count(names.len(), "topic"));
+        confirm(console, &what, "pattern", &self.name)
     }
 }
 
 impl DeleteRecordsArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let plan = topics::plan_deletion(&admin, &self.name, self.partition, self.before).await?;
-        // Only "end" needs a confirmation; an explicit offset is deliberate.
-        if self.before == Offset::NONE && !self.yes {
-            let what = format!("all records of topic {}", self.name);
-            confirm(console, &what, "topic", &self.name)?;
+        let mut plan =
+            topics::plan_deletion(&admin, &self.name, self.partition, self.before).await?;
+        // In a script only "end" needs a confirmation; an explicit offset is deliberate.
+        if !self.yes && (self.before == Offset::NONE || can_ask(console)) {
+            let preview = DeletionPreview::of(&admin, &self.name, &plan).await?;
+            self.confirm(preview.records, console)?;
+            plan = preview.plan();
         }
         let full_disks = FullDisks::of_topic(&admin, &self.name).await;
         let starts = topics::delete_records(&admin, &self.name, plan).await?;
-        if full_disks.is_empty() && starts.iter().all(|it| it.freed_bytes == Some(0)) {
-            console.note(NOTHING_FREED);
-        }
-        for warning in full_disks.not_freed(&admin).await {
+        for warning in topics::space_warnings(&admin, full_disks, &starts).await {
             console.note(&warning);
         }
         if console.is_json() {
@@ -90,5 +105,17 @@ impl DeleteRecordsArgs {
             table.row([start.partition.to_string(), start.log_start.to_string()]);
         }
         Ok(console.table(&table)?)
+    }
+
+    fn confirm(&self, records: RecordCount, console: &Console) -> Result<(), Failure> {
+        let partition = self.partition.map(|it| format!("partition {it} of ")).unwrap_or_default();
+        let place = format!("{partition}topic {}", self.name);
+        if self.before == Offset::NONE {
+            confirm(console, &format!("everything in {place}: {records}"), "topic", &self.name)
+        } else if records.is_zero() {
+            Ok(())
+        } else {
+            ask(console, &format!("Delete {records} of {place}, for good?"))
+        }
     }
 }

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use thalweg_broker::config::Durability;
 use thalweg_client::{AlterTopic, DescribedTopic, NewTopic};
+use thalweg_operations::topics::TopicChange;
 
 use super::wanted::WantedTopic;
 
@@ -73,6 +74,12 @@ impl Difference {
     /// Whether an existing topic gets more partitions.
     pub(super) fn adds_partitions(&self) -> bool {
         !self.is_new && self.settings.iter().any(|it| it.key == PARTITIONS)
+    }
+
+    /// The settings that the file has for the topic.
+    pub(super) fn new_settings(&self) -> TopicChange {
+        let configs = self.wanted.configs.clone().into_iter().collect();
+        TopicChange { configs, ..TopicChange::default() }
     }
 
     /// Whether there is anything to do.

@@ -4,7 +4,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, BalancerState, BrokerId, Moves};
-use thalweg_operations::cluster::{describe_obstacle, drained};
+use thalweg_operations::cluster::{check_drain, describe_obstacle, drained};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
@@ -26,7 +26,7 @@ pub(crate) struct DrainArgs {
     /// End the drain, so that the broker may get replicas again
     #[arg(long, conflicts_with_all = ["dry_run", "no_wait", "wait_max"])]
     cancel: bool,
-    /// Only check whether the broker can be drained
+    /// Only check whether the other brokers can take its replicas, and have room for them
     #[arg(long, visible_alias = "validate", conflicts_with_all = ["no_wait", "wait_max"])]
     dry_run: bool,
     /// Start the drain, and do not wait for its end
@@ -55,7 +55,7 @@ impl DrainArgs {
             admin.cancel_drain(broker).await?;
             ("cancelled", format!("broker {broker} is not draining, and may get replicas again"))
         } else if self.dry_run {
-            admin.validate_drain(broker).await?;
+            check_drain(&admin, broker).await?;
             ("could drain", format!("could drain broker {broker}: {counted} would move"))
         } else if self.no_wait {
             admin.drain_broker(broker).await?;

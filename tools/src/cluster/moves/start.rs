@@ -121,6 +121,9 @@ impl MoveArgs {
         if !console.is_json() {
             self.show(&changes, console)?;
         }
+        if self.cancel && !self.dry_run {
+            note_fixed_factors(&admin, &topics, &changes, console).await;
+        }
         if self.wait {
             self.wait_for(&placements, &admin, console).await?;
         }
@@ -309,4 +312,24 @@ fn table(changes: &[Change]) -> Table {
         ]);
     }
     table
+}
+
+/// The metadata does not keep whether a factor was automatic before its change, so a cancellation
+/// can restore only the number.
+async fn note_fixed_factors(
+    admin: &Admin,
+    before: &BTreeMap<String, DescribedTopic>,
+    changes: &[Change],
+    console: &Console,
+) {
+    for (name, former) in before.iter().filter(|it| changes.iter().any(|one| one.topic == *it.0)) {
+        let factor = admin.describe_topic_metadata(name).await.ok().and_then(|topic| topic.factor);
+        if let Some(factor) = factor.filter(|it| !it.is_automatic && Some(*it) != former.factor) {
+            console.note(&format!(
+                "note: topic {name} has the fixed replication factor {} now; if its factor was automatic, \
+                 `thalweg topic alter {name} --replication-factor auto` restores that",
+                factor.replicas
+            ));
+        }
+    }
 }

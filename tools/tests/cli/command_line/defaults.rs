@@ -25,6 +25,12 @@ fn topic_shows_where_its_default_comes_from() {
         assert_eq!(row(&good(&broker, &format!("cluster set {change}")), name), listed);
         assert_eq!(row(&good(&broker, "topic describe events"), "retention.ms"), described);
     }
+    assert_eq!(row(&good(&broker, "cluster broker 1"), name), "broker 1d");
+    good(&broker, &format!("cluster set {name}=2h"));
+    assert_eq!(row(&good(&broker, "cluster broker 1"), name), "cluster 2h");
+    assert_eq!(row(&good(&broker, "cluster broker 1"), "tls.key_password"), "");
+    assert_eq!(row(&good(&broker, "cluster broker 1 --all"), "tls.key_password"), "default");
+    broker.run(&["cluster", "broker", "9"]).failed(1, &["no broker 9; the brokers are 1"]);
     assert_eq!(row(&good(&broker, "cluster set"), "auto_create_topics"), "true default");
 }
 
@@ -39,9 +45,9 @@ fn check_and_status_name_brokers_that_differ() {
         let _second = Broker::start_set(&folder.path().join("second"), &settings, &[]);
         let difference =
             "topic_defaults.retention.ms: \"2000\" on broker 2; \"604800000\" on broker 1";
-        for command in ["cluster check --wait", "cluster status"] {
+        for command in ["cluster check --wait", "cluster status", "cluster status --output json"] {
             until_blocking("the difference is named", || {
-                let output = good(&first, command);
+                let output = good(&first, command).replace("\\\"", "\"");
                 (output.contains(difference) && output.contains(effect)).then_some(()).ok_or(output)
             });
         }

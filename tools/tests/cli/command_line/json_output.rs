@@ -191,6 +191,7 @@ fn page_names_every_printed_field() {
             &["offline_replicas", "lag_records", "remaining_ms"],
         )),
     );
+    check(&broker, "cluster broker", &["cluster", "broker", "1"]);
     check(&broker, "cluster check", &["cluster", "check", "--stop", "1"]);
     check(&broker, "cluster set", &["cluster", "set"]);
     check(&broker, "cluster move", &["cluster", "move", "events", "--to", "1"]);

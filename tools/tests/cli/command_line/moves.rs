@@ -224,3 +224,29 @@ fn wait_fails_if_the_move_is_cancelled_or_redirected() {
         waiting.join().unwrap().failed(1, &["events:0, events:1 was cancelled, or got another"]);
     }
 }
+
+#[test]
+fn dry_run_of_a_drain_counts_the_free_space() {
+    let (folder, first) = broker();
+    good(&first, "topic create events -p 2 -r 1");
+    first.run_with(&["produce", "events"], b"a\nb\nc\n").good();
+    // No disk has this much free space.
+    let settings = [&format!("join={}", first.address), "storage.free_bytes_min=1000TiB"];
+    let _second = Broker::start_set(&folder.path().join("second"), &settings, &[]);
+    until_blocking("the dry run names the full broker", || {
+        let ran = first.run(&words("cluster drain 1 --dry-run"));
+        assert_eq!(ran.code, 1, "{ran:?}");
+        let texts = ["would wait: 2 replicas", "broker 2 has room for 0 B"];
+        texts.iter().all(|text| ran.stderr.contains(text)).then_some(()).ok_or(ran)
+    });
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn cancelled_factor_says_how_to_restore_auto() {
+    let (_folder, first, mut second) = two_brokers();
+    assert_eq!(second.stop(), 0);
+    good(&first, "topic alter events -r 2");
+    let cancelled = first.run(&words("cluster move events --cancel")).good();
+    assert!(cancelled.stderr.contains("--replication-factor auto"), "{cancelled:?}");
+}

@@ -161,3 +161,24 @@ fn list_marks_internal_topics() {
     let marks: Vec<bool> = table.lines().skip(1).map(|row| row.contains("internal")).collect();
     assert_eq!(marks, [true, false], "{table}");
 }
+
+#[test]
+fn pattern_selects_topics_by_their_prefix() {
+    let (_folder, broker) = broker();
+    let line = |line: &str| broker.run(&line.split(' ').collect::<Vec<_>>());
+    line("topic create team.a team.b teams --partitions 1").good();
+    line("topic alter team.b --partitions 3").good();
+    broker.run_with(&["produce", "team.a"], b"1\n").good();
+    line("topic alter team.* --partitions 2").failed(1, &["team.b"]);
+    let described = line("topic describe team.a --output json").good().json();
+    assert_eq!(described["partitions"].as_array().unwrap().len(), 1);
+
+    let altered = line("topic alter team.* -c retention.ms=1h").good();
+    assert_eq!(altered.stdout, "altered topic team.a\naltered topic team.b\n");
+    assert!(altered.stderr.contains("Topic team.a, with 1 record, keeps"), "{altered:?}");
+    line("topic alter t*m -c retention.ms=1h").failed(2, &["final *"]);
+    line("topic delete .* --yes").failed(1, &["no topic begins with \".\""]);
+    line("topic delete team.*").failed(2, &["use --yes", "topic team.a with 1 record"]);
+    assert_eq!(line("topic delete team.* --yes --output json").good().json_lines().len(), 2);
+    assert_eq!(line("topic delete * --yes").good().stdout, "deleted topic teams\n");
+}

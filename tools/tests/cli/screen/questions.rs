@@ -1,8 +1,55 @@
-//! `thalweg cluster recover` asks on a terminal before it changes a folder.
+//! Commands ask on a terminal before they delete records, or change a data folder.
 
 use thalweg_harness::{Broker, run, thalweg};
 
 use super::terminal::Terminal;
+use crate::command_line::broker;
+use crate::command_line::moves::good;
+
+/// Starts a command, waits for its question and for the `texts`, and answers.
+fn answer(broker: &Broker, line: &str, texts: &[&str], keys: &str) -> i32 {
+    let words: Vec<_> = line.split(' ').chain(["--timeout", "1m"]).collect();
+    let mut terminal = Terminal::start(&mut broker.command(&words));
+    terminal.until(line, |screen| {
+        let screen = screen.split_whitespace().collect::<Vec<_>>().join(" ");
+        let asks = screen.contains("[y/N]") || screen.contains("to go on:");
+        asks && texts.iter().all(|text| screen.contains(text))
+    });
+    terminal.press(keys);
+    terminal.end()
+}
+
+#[test]
+fn deletions_say_what_goes_and_ask_on_a_terminal() {
+    let (_folder, broker) = broker();
+    good(&broker, "topic create team.a team.b --partitions 1");
+    broker.run_with(&["produce", "team.a", "--key", "k"], b"1\n2\n3\n").good();
+    broker.run_with(&["produce", "team.b", "--key", "k"], b"1\n").good();
+    let state = || ["topic describe team.a", "topic describe team.b"].map(|it| good(&broker, it));
+    let before = state();
+    let both = ["Topic team.a, with 3 records, keeps records for only 7ms", "Topic team.b"];
+    for (line, texts) in [
+        ("topic alter team.* -c retention.ms=7", &both[..]),
+        ("cluster set topic_defaults.retention.ms=7", &both),
+        ("topic alter team.a -c retention.bytes=1", &["keeps only 1B in each partition"]),
+        ("topic alter team.a -c cleanup.policy=compact", &["all records but the last of each key"]),
+        ("topic delete-records team.a --before 2", &["Delete 2 records of topic team.a"]),
+        ("topic delete-records team.a --before end", &["everything in topic team.a: 3 records"]),
+        ("topic delete team.*", &["topic team.b with 1 record", "the 2 topics above"]),
+    ] {
+        assert_eq!(answer(&broker, line, texts, "\n"), 1, "{line}");
+    }
+    assert_eq!(state(), before);
+
+    let longer = ["topic", "alter", "team.a", "-c", "retention.ms=30d", "--timeout", "1m"];
+    assert_eq!(Terminal::start(&mut broker.command(&longer)).end(), 0);
+    let reset = "topic alter team.a --reset retention.ms";
+    assert_eq!(answer(&broker, reset, &["for only 7d: none is that old yet"], "y\n"), 0);
+    assert_eq!(answer(&broker, "topic delete-records team.a --before 2", &[], "y\n"), 0);
+    assert_eq!(good(&broker, "consume team.a"), "3\n");
+    assert_eq!(answer(&broker, "topic delete team.*", &[], "team.*\n"), 0);
+    assert!(!good(&broker, "topic list").contains("team."));
+}
 
 #[test]
 fn recovery_asks_on_a_terminal() {

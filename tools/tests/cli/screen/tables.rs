@@ -19,17 +19,18 @@ fn no_line_is_wider_than_the_terminal() {
         broker.run(&["consume", topic, "--group", LONG]).good();
     }
     let _members = members(&broker);
-    let commands: [&[&str]; 15] = [
+    let commands: [&[&str]; 16] = [
         &["topic", "list"],
         &["topic", "describe", "quakes"],
         &["topic", "describe", LONG, "--all"],
         &["topic", "compact", LONG],
-        &["topic", "delete-records", LONG, "--before", "1"],
+        &["topic", "delete-records", LONG, "--before", "1", "--yes"],
         &["group", "list"],
         &["group", "describe", "readers"],
         &["group", "describe", LONG],
         &["group", "reset", LONG, "--shift-by", "-9"],
         &["cluster", "status"],
+        &["cluster", "broker", "1", "--all"],
         &["cluster", "stray"],
         &["top", "--once"],
         &["topic", "describe", "nope"],

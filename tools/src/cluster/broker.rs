@@ -1,0 +1,68 @@
+//! `thalweg cluster broker`: one broker with its disks and its settings.
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use thalweg_operations::cluster::{self, BrokerStatus};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
+
+use crate::complete;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::table::Table;
+
+/// Options of `thalweg cluster broker`.
+#[derive(Debug, Args)]
+pub(crate) struct BrokerArgs {
+    /// The broker's number
+    #[arg(value_name = "BROKER", value_parser = clap::value_parser!(i32).range(0..), add = ArgValueCandidates::new(complete::brokers))]
+    id: i32,
+    /// Also show settings that have their default value
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl BrokerArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let broker = cluster::describe_broker(&self.connect.client()?.admin(), self.id).await?;
+        if console.is_json() {
+            return console.json(&broker);
+        }
+        print_status(&broker.status, console)?;
+        if let Some(problem) = &broker.problem {
+            console.line(&format!("\n{problem}"))?;
+        }
+        if let Some(error) = &broker.settings_error {
+            return Ok(console.line(&format!("\nthe settings are not shown: {error}"))?);
+        }
+        let mut table = Table::new(&["setting", "from", "~value"]);
+        for it in broker.settings.iter().filter(|it| self.all || !it.is_default()) {
+            table.row([it.key.clone(), it.source.clone(), values::printable(&it.readable_value())]);
+        }
+        console.line("")?;
+        Ok(console.table(&table)?)
+    }
+}
+
+fn print_status(status: &BrokerStatus, console: &mut Console) -> Result<(), Failure> {
+    let BrokerStatus { broker, host, port, version, .. } = status;
+    let draining = if status.draining == Some(true) { ", draining" } else { "" };
+    console.line(&format!(
+        "broker {broker} at {host}:{port}   {}{draining}   release {version}\n{}, of which {} lead",
+        status.health.health,
+        values::count(status.replicas, "replica"),
+        values::grouped(status.leaders),
+    ))?;
+    if status.directories.is_empty() {
+        return Ok(());
+    }
+    let mut table = Table::new(&["folder", "state", "#free", "#of", "#replicas"]);
+    for it in &status.directories {
+        let (free, total) = (values::size(it.free_bytes), values::size(it.total_bytes));
+        table.row([it.path.clone(), it.state.clone(), free, total, values::grouped(it.replicas)]);
+    }
+    console.line("")?;
+    Ok(console.table(&table)?)
+}
