@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import administration
 import checks
 from browser import Browser, Failure, chromium
 from cluster import cluster
@@ -23,6 +24,7 @@ Step = Callable[[Scene], None]
 SHORT: list[Step] = [checks.log_in, *RECORD_TASKS, *FIVE_TASKS, checks.markup_stays_text]
 WITH_LOGIN: list[Step] = [
     *SHORT,
+    *administration.ACCESS,
     checks.foreign_page_reads_and_changes_nothing,
     checks.local_console_needs_its_token,
     checks.another_user_sees_only_its_topics,
@@ -36,9 +38,11 @@ WITHOUT_LOGIN: list[Step] = [
     checks.copy_keeps_its_partition_and_asks_about_a_schema,
     checks.listed_origin_follows_a_topic,
     checks.create_and_delete_a_topic,
+    *administration.TOPICS_AND_BROKERS,
     checks.every_page_fits_a_phone,
     checks.foreign_page_reads_and_changes_nothing,
     checks.open_page_notices_a_killed_broker,
+    administration.sidebar_notices_the_end_of_its_broker,
 ]
 
 

@@ -191,8 +191,9 @@ def every_page_fits_a_phone(scene: Scene) -> None:
     topic = ["/topics/orders", *tabs, "/topics/orders/0/0", "/topics/orders/publish"]
     group = ["/groups/shipping", "/groups/shipping/reset?to=end"]
     lists = ["/", "/topics", "/groups", "/moves", "/transactions", "/users", "/new-topic"]
+    forms = ["/topics/orders/add-partitions", "/topics/orders/delete-records?before=1", "/new-user"]
     scene.browser.resize(390, 844)
-    for path in [*lists, *topic, *group]:
+    for path in [*lists, *topic, *group, *forms, "/brokers/1"]:
         scene.open(path)
         width = scene.browser.evaluate("() => document.documentElement.scrollWidth")
         expect(f"the width of {path}", width, 390)

@@ -35,6 +35,7 @@ mod runtime;
 mod schema_registry;
 mod security;
 mod serve;
+mod shown_options;
 mod signals;
 mod stderr;
 mod system;

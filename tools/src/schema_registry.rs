@@ -11,6 +11,7 @@ use thalweg_operations::read::{Encoding, Parts};
 use thalweg_operations::values::printable;
 use thalweg_schemas::{DecodeError, DecodedRecord, Decoder, RegistryOptions, SchemaId};
 
+use crate::shown_options::file_option;
 use crate::stderr::note;
 
 /// The most warnings of one command. Binary values may seem to have any number of schemas.
@@ -43,6 +44,14 @@ impl RegistryArgs {
         let settings = config.schema_registry.clone();
         let url = settings.url.map(|url| url.0);
         Self { url, login_file: settings.login_file, ca_file: settings.ca_file }
+    }
+
+    /// The words that stand for these options on a command line.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let Some(url) = self.url.clone() else { return Vec::new() };
+        let login = file_option("--schema-registry-login-file", self.login_file.as_deref());
+        let ca = file_option("--schema-registry-ca-file", self.ca_file.as_deref());
+        [vec!["--schema-registry".to_owned(), url], login, ca].concat()
     }
 
     /// Without a URL, the decoder decodes nothing.

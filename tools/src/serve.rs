@@ -3,6 +3,7 @@
 mod add_one;
 mod beside;
 mod cgroup;
+mod commands;
 mod container;
 mod secure;
 mod systemd;

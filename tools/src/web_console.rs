@@ -9,7 +9,7 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_broker::config::Address;
 use thalweg_operations::failure::Failure;
-use thalweg_web::{Access, Connection, Options};
+use thalweg_web::{Access, CommandOptions, Connection, Options};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -62,13 +62,18 @@ impl ConsoleArgs {
         let mut signals = EndSignals::watch()?;
         let (listener, address) = self.bind().await?;
         let (token, stopping) = (thalweg_web::random_token()?, CancellationToken::new());
+        let connection = self.connect.in_use()?;
         let router = thalweg_web::router(Options {
             access: Access::Token { token: token.clone(), client },
             read_only: self.read_only.then_some("start `thalweg console` without --read-only"),
             is_local: false,
             origins: Vec::new(),
             hosts: self.listen.iter().map(|address| address.host.clone()).collect(),
-            broker_address: self.connect.in_use()?.broker,
+            commands: CommandOptions {
+                broker: connection.broker,
+                security: connection.credentials.words(),
+                registry: self.registry.words(),
+            },
             decoder,
             stopping: stopping.clone(),
         })?;

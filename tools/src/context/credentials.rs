@@ -7,6 +7,7 @@ use std::io::{self, IsTerminal};
 use std::ops::Not;
 use std::path::{Path, PathBuf};
 
+use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use thalweg_client::{ClientBuilder, PasswordMechanism, Tls};
@@ -14,6 +15,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_tls::KeyFile;
 use tokio::task::spawn_blocking;
 
+use crate::shown_options::file_option;
 use crate::stderr::note;
 
 const HEADING: &str = "TLS and login";
@@ -124,6 +126,29 @@ impl Credentials {
             token_file: self.token_file.or(login.token_file),
             allow_cleartext: self.allow_cleartext || stored.allow_cleartext,
         }
+    }
+
+    /// The words that stand for these options on a command line.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let flags = [("--tls", self.tls), ("--allow-cleartext", self.allow_cleartext)];
+        let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
+        let mechanism = self.mechanism.and_then(|it| it.to_possible_value());
+        let names = [
+            ("--user", self.user.as_deref()),
+            ("--mechanism", mechanism.as_ref().map(PossibleValue::get_name)),
+        ];
+        let names = names.into_iter().filter_map(|(option, name)| Some([option, name?])).flatten();
+        let files = [
+            ("--password-file", &self.password_file),
+            ("--token-file", &self.token_file),
+            ("--ca-file", &self.ca_file),
+            ("--cert-file", &self.cert_file),
+            ("--key-file", &self.key_file),
+            ("--key-password-file", &self.key_password_file),
+        ];
+        let files =
+            files.into_iter().flat_map(|(option, file)| file_option(option, file.as_deref()));
+        flags.map(|(flag, _)| flag).chain(names).map(str::to_owned).chain(files).collect()
     }
 
     /// Makes all paths absolute, so that a context works in every folder.

@@ -11,5 +11,5 @@ mod owners;
 
 pub(crate) use adopt::{Adoption, adopt, adopt_for_cluster};
 pub(crate) use command::ContextCommand;
-pub(crate) use credentials::{Credentials, Login, Prompt, read_password};
+pub(crate) use credentials::{Credentials, Login, Mechanism, Prompt, read_password};
 pub(crate) use file::{Context, in_use, names};

@@ -1,6 +1,7 @@
 //! Joins a broker with the HTTP API and the console. Neither package knows the other.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,13 +10,15 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::map_request;
 use futures_util::future::BoxFuture;
-use thalweg_broker::config::{AccessMode, Address, BrokerConfig, HttpApiMode, Protocol, TlsMode};
+use thalweg_broker::config::{AccessMode, Address, BrokerConfig, HttpApiMode, TlsMode};
 use thalweg_broker::{HttpApi, HttpCaller, HttpRefusal};
 use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::ScramHash;
 use thalweg_schemas::Decoder;
 use thalweg_web::{Access, Connection, HttpError, Login, Logins, Options};
+
+use super::commands;
 
 /// The default of the commands' `--timeout`.
 const API_TIMEOUT: Duration = Duration::from_secs(10);
@@ -28,6 +31,7 @@ pub(super) fn routes(
     let clients = Arc::new(Clients {
         anonymous: client(config, api, false),
         logged_in: client(config, api, true),
+        admin_password_file: config.access.admin_password_file.clone(),
     });
     let options = Options {
         access: match config.access.mode() {
@@ -39,7 +43,7 @@ pub(super) fn routes(
         is_local: config.http_api == HttpApiMode::Local,
         hosts: hosts(config, api),
         origins: config.http_origins.iter().map(|origin| origin.0.clone()).collect(),
-        broker_address: broker_address(config, api),
+        commands: commands::options(config, api),
         decoder,
         stopping: api.stopping(),
     };
@@ -52,6 +56,7 @@ struct Clients {
     anonymous: ClientBuilder,
     /// Must get a password or token.
     logged_in: ClientBuilder,
+    admin_password_file: Option<PathBuf>,
 }
 
 fn client(config: &BrokerConfig, api: &HttpApi, logs_in: bool) -> ClientBuilder {
@@ -70,13 +75,6 @@ fn hosts(config: &BrokerConfig, api: &HttpApi) -> Vec<String> {
     let own = api.advertised().iter().chain(&config.http_address);
     let own = own.filter(|_| config.http_api != HttpApiMode::Local).map(|it| it.host.clone());
     config.http_hosts.iter().map(|host| host.0.clone()).chain(own).collect()
-}
-
-/// The last listener that commands can use. Earlier listeners usually serve a private network, as in a container.
-fn broker_address(config: &BrokerConfig, api: &HttpApi) -> String {
-    let mut listeners = config.listeners.iter().zip(api.advertised());
-    let native = listeners.rfind(|(listener, _)| listener.protocol != Protocol::Kafka);
-    native.map(|(_, address)| address.to_string()).unwrap_or_default()
 }
 
 fn with_connection(mut request: Request, clients: &Arc<Clients>) -> Request {
@@ -98,14 +96,17 @@ impl Logins for BrokerLogins {
     fn check(&self, authorization: Option<HeaderValue>) -> BoxFuture<'_, Result<Login, HttpError>> {
         Box::pin(async move {
             let Some(user) = self.caller.log_in(authorization).await.map_err(to_error)? else {
-                return Ok(Login { user: None, client: self.clients.anonymous.clone() });
+                let client = self.clients.anonymous.clone();
+                return Ok(Login { user: None, client, password_options: Vec::new() });
             };
             let mechanism = match user.hash {
                 ScramHash::Sha256 => PasswordMechanism::ScramSha256,
                 ScramHash::Sha512 => PasswordMechanism::ScramSha512,
             };
             let client = self.clients.logged_in.clone().mechanism(mechanism);
-            Ok(Login { user: Some(user.name), client })
+            let admin_password_file = self.clients.admin_password_file.as_deref();
+            let password_options = commands::login(&user.name, user.hash, admin_password_file);
+            Ok(Login { user: Some(user.name), client, password_options })
         })
     }
 }

@@ -22,5 +22,5 @@ mod web;
 
 pub use caller::random_token;
 pub use error::HttpError;
-pub use options::{Access, Connection, Login, Logins, Options};
+pub use options::{Access, CommandOptions, Connection, Login, Logins, Options};
 pub use router::router;

@@ -21,11 +21,21 @@ pub struct Options {
     pub hosts: Vec<String>,
     /// The origins of other pages that may use the API.
     pub origins: Vec<String>,
-    /// The value of `--broker` in the commands that pages show.
-    pub broker_address: String,
+    pub commands: CommandOptions,
     pub decoder: Decoder,
     /// Ends streams and background tasks.
     pub stopping: CancellationToken,
+}
+
+/// The options with which the commands that pages show reach the same cluster as the console.
+#[derive(Clone, Debug, Default)]
+pub struct CommandOptions {
+    /// The value of `--broker`.
+    pub broker: String,
+    /// The words for TLS, and for the login if all callers share it.
+    pub security: Vec<String>,
+    /// The words for the schema registry, which commands that read records get.
+    pub registry: Vec<String>,
 }
 
 /// The way in which a request gets its client.
@@ -59,4 +69,6 @@ pub struct Login {
     pub user: Option<String>,
     /// The options of this user's client, still without the credentials.
     pub client: ClientBuilder,
+    /// The words with which a command logs this user in with a password.
+    pub password_options: Vec<String>,
 }

@@ -80,10 +80,6 @@ impl Web {
         matches!(self.options().access, Access::Logins)
     }
 
-    pub(crate) fn broker_address(&self) -> &str {
-        &self.options().broker_address
-    }
-
     pub(crate) fn decoder(&self) -> &Decoder {
         &self.options().decoder
     }

@@ -39,6 +39,8 @@ fn console_admits_only_its_token() {
     assert_eq!(opened.header("location"), Some("/"));
     let browser = http.with_cookie_of(&opened);
     browser.get("/topics").good();
+    let login = "--user admin --password-file /";
+    browser.get("/topics/orders?tab=settings").failed(200, &[login, "--ca-file /"]);
     browser.header("Origin", "http://foreign.test").delete("/v1/topics/orders").failed(403, &[]);
     assert!(console.interrupt().success());
 

@@ -226,3 +226,10 @@ fn local_console_uses_its_own_registry() {
     let http = Http::at(ready["address"].as_str().unwrap()).header("Authorization", &bearer);
     assert_eq!(http.get("/v1/topics/orders/records").good().json()["value"], "true");
 }
+
+#[test]
+fn shown_commands_name_the_registry() {
+    let setup = Setup::new(&[order(1, "a")]);
+    let page = Http::of(&setup.broker).get("/topics/orders/0/0").good().text();
+    assert!(page.contains(&format!("--schema-registry {}", setup.registry.url())), "{page}");
+}

@@ -33,7 +33,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn status(caller: Caller, _: Query<NoParameters>) -> Result<Json<ClusterStatus>, HttpError> {
-    Ok(Json(ClusterStatus::of(&cluster::inspect(&caller.client().admin()).await?)))
+    Ok(Json(ClusterStatus::of(&cluster::inspect(&caller.client().admin()).await?).await))
 }
 
 async fn moves(caller: Caller, _: Query<NoParameters>) -> Result<Json<MoveList>, HttpError> {

@@ -24,6 +24,7 @@ pub(crate) struct Caller {
 
 struct State {
     user: Option<String>,
+    login_options: Vec<String>,
     builder: ClientBuilder,
     client: Client,
     /// At most one value of each type.
@@ -33,12 +34,17 @@ struct State {
 impl Caller {
     /// A caller who stands for everybody.
     pub(crate) fn shared(builder: ClientBuilder) -> Result<Self, ConfigError> {
-        Self::new(None, builder)
+        Self::new(None, Vec::new(), builder)
     }
 
-    pub(super) fn new(user: Option<String>, builder: ClientBuilder) -> Result<Self, ConfigError> {
+    pub(super) fn new(
+        user: Option<String>,
+        login_options: Vec<String>,
+        builder: ClientBuilder,
+    ) -> Result<Self, ConfigError> {
         let client = builder.clone().build()?;
-        let state = Arc::new(State { user, builder, client, cached: Mutex::default() });
+        let state =
+            Arc::new(State { user, login_options, builder, client, cached: Mutex::default() });
         Ok(Self { state, session_ended: None })
     }
 
@@ -70,6 +76,11 @@ impl Caller {
 
     pub(crate) fn user(&self) -> Option<&str> {
         self.state.user.as_deref()
+    }
+
+    /// The words with which a command logs in as this caller. They contain no secret.
+    pub(crate) fn login_options(&self) -> &[String] {
+        &self.state.login_options
     }
 
     /// The one value of this type for these credentials. It must not contain the caller, or neither would ever be dropped.

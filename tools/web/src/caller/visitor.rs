@@ -100,13 +100,17 @@ impl Visitor {
         let id = CallerId::of(authorization.as_ref());
         self.web.callers().get_or_create(id, clock::now(), || {
             let malformed = || HttpError::unauthorized("the header Authorization is malformed");
-            let client = match &authorization {
-                Some(header) => {
-                    Credentials::parse(header).ok_or_else(malformed)?.apply(login.client)
-                }
-                None => login.client,
+            let Some(header) = &authorization else {
+                return Ok(Caller::new(login.user, Vec::new(), login.client)?);
             };
-            Ok(Caller::new(login.user, client)?)
+            let credentials = Credentials::parse(header).ok_or_else(malformed)?;
+            let options = match credentials {
+                Credentials::Password { .. } => login.password_options,
+                Credentials::Token(_) => {
+                    ["--token-file", "/path/to/token"].map(str::to_owned).into()
+                }
+            };
+            Ok(Caller::new(login.user, options, credentials.apply(login.client))?)
         })
     }
 }

@@ -1,5 +1,6 @@
 //! The page for a request that has failed.
 
+use axum::http::StatusCode;
 use maud::{Markup, html};
 
 use super::ui::{self, Page, Sidebar, Tone};
@@ -13,5 +14,6 @@ pub(crate) fn error_page(error: &HttpError) -> Markup {
         div #error { (ui::notice(tone, &ui::prose(&error.message))) }
         div.buttons { a.button href="/" { "Go to the overview" } }
     };
-    Page::new(None, title).render(&Sidebar::default(), false, &body)
+    let hides_cluster = error.status == StatusCode::FORBIDDEN;
+    Page::new(None, title).render(&Sidebar { hides_cluster, ..Sidebar::default() }, false, &body)
 }

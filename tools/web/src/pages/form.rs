@@ -8,7 +8,7 @@ use axum::response::{Html, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_operations::read::Columns;
-use thalweg_operations::values;
+use thalweg_operations::{Warned, topics, values};
 
 use super::command_line::CommandLine;
 use super::ui::{self, Icon, Tone};
@@ -45,6 +45,11 @@ pub(super) fn columns(text: &str) -> Result<Columns, HttpError> {
     required("columns", text, str::parse)
 }
 
+/// Parses the value of a topic's setting. A duration or a size needs its unit.
+pub(super) fn setting_value(key: &str, text: &str) -> Result<String, HttpError> {
+    required(key, text, |text| topics::typed_value(key, text))
+}
+
 /// The lines of a text area that are not blank.
 pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| !line.trim().is_empty())
@@ -77,6 +82,35 @@ pub(super) fn warnings(warnings: &[String]) -> Markup {
     html! { @for warning in warnings { (ui::notice(Tone::Warn, &ui::prose(warning))) } }
 }
 
+/// The sentence about a change that was made, or the reason why the change was refused.
+pub(super) type Report = Result<Warned<String>, HttpError>;
+
+/// Replaces the result of an operation by a sentence about it.
+pub(super) fn reported<T>(
+    changed: Warned<T>,
+    sentence: impl FnOnce(T) -> String,
+) -> Warned<String> {
+    Warned { result: sentence(changed.result), warnings: changed.warnings }
+}
+
+pub(super) fn report(report: Option<&Report>) -> Markup {
+    html! {
+        @match report {
+            Some(Ok(done)) => {
+                div #done role="status" { (ui::notice(Tone::Good, &ui::prose(&done.result))) }
+                (warnings(&done.warnings))
+            }
+            Some(Err(refusal)) => { (error(Some(refusal))) }
+            None => {}
+        }
+    }
+}
+
+/// Like [`with_status`], for a page that shows a report.
+pub(super) fn with_status_of(page: Response, report: Option<&Report>) -> Response {
+    with_status(page, report.and_then(|report| report.as_ref().err()))
+}
+
 /// The response to the script's request for the command of a form.
 pub(super) fn command_fragment(viewer: &Viewer, command: &CommandLine<'_>) -> Html<String> {
     Html(command.markup(viewer).into_string())
@@ -90,6 +124,11 @@ pub(super) struct Confirmation {
 }
 
 impl Confirmation {
+    /// For a form that has other fields, too.
+    pub(super) fn typed(confirm: &str) -> Self {
+        Self { confirm: confirm.to_owned() }
+    }
+
     pub(super) fn check(&self, noun: &str, name: &str) -> Result<(), HttpError> {
         let name = typed_name(name);
         if self.confirm == name {
@@ -100,6 +139,16 @@ impl Confirmation {
 
     /// The form, with a sentence about the consequences.
     pub(super) fn form(action: &str, noun: &str, name: &str, effect: &Markup) -> Markup {
+        Self::form_with_button(action, &format!("Delete the {noun}"), name, effect)
+    }
+
+    /// `effect` may contain hidden fields.
+    pub(super) fn form_with_button(
+        action: &str,
+        button: &str,
+        name: &str,
+        effect: &Markup,
+    ) -> Markup {
         let name = typed_name(name);
         html! {
             form #delete-form .form method="post" action=(action) {
@@ -109,7 +158,7 @@ impl Confirmation {
                     input #delete-confirm name="confirm" data-confirm=(name) autocomplete="off";
                 }
                 div.buttons {
-                    button #delete-submit .danger { (ui::icon(Icon::Trash)) "Delete the " (noun) }
+                    button #delete-submit .danger { (ui::icon(Icon::Trash)) (button) }
                 }
             }
         }

@@ -4,7 +4,9 @@
 //! charts come from the [`sampler`], so they wait for no broker. The script fetches an open page again every two seconds and
 //! updates the elements that have `data-live`; it never builds markup from data.
 
+mod access;
 mod assets;
+mod broker;
 mod command_line;
 mod error;
 mod form;
@@ -22,7 +24,6 @@ mod topic;
 mod topics;
 mod transactions;
 mod ui;
-mod users;
 mod viewer;
 
 pub(crate) use error::error_page;

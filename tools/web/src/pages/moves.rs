@@ -6,6 +6,7 @@ use serde::Deserialize;
 use thalweg_client::DescribedMove;
 use thalweg_operations::{cluster, values};
 
+use super::command_line::CommandLine;
 use super::ui::{self, Page, Paging, Section, Tone, links};
 use super::viewer::Viewer;
 use crate::error::HttpError;
@@ -52,7 +53,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
             }
             (ui::section("Balancer", &html! {}, &balancer))
         }
-        (ui::command(&["cluster", "moves"]))
+        (CommandLine::without_name("cluster moves").markup(&viewer))
     };
     Ok(viewer.page(Page::new(Section::Moves, "Moves"), &body))
 }

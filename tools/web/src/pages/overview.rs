@@ -10,7 +10,7 @@ use thalweg_operations::values::{self, grouped};
 use super::snapshot::Snapshot;
 use super::ui::{self, Page, Section, Tone, links};
 use super::viewer::Viewer;
-use super::{group, groups, topics};
+use super::{broker, group, groups, topics};
 use crate::route::Route;
 
 /// The number of topics and of groups in the short lists.
@@ -77,6 +77,9 @@ fn verdict(snapshot: &Snapshot) -> Markup {
                     (grouped(under)) " under-replicated."
                 }
             }
+            @if snapshot.activity().is_some() {
+                " " a href="/moves" { "Moves" } " copy replicas in the background."
+            }
         }
     };
     ui::verdict(tone, &headline, &detail)
@@ -138,7 +141,7 @@ fn lags(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
 
 fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
     if topics.is_empty() {
-        return topics::no_topics();
+        return topics::no_topics(viewer);
     }
     html! {
         div.scroll { table #topics {
@@ -188,31 +191,22 @@ fn brokers(viewer: &Viewer) -> Markup {
                 th.num.wide { "Replicas" } th.num.wide { "Connections" } th.num.wide { "Records/s" }
                 th.num { "Disk" }
             } }
-            tbody { @for it in viewer.snapshot.brokers() { (broker(&viewer.snapshot, it)) } }
+            tbody { @for it in viewer.snapshot.brokers() { (broker_row(&viewer.snapshot, it)) } }
         } }
     }
 }
 
-fn broker(snapshot: &Snapshot, it: &Broker) -> Markup {
-    let (tone, state) = match it.health.health {
-        _ if snapshot.silence.is_some() => (Tone::Unknown, "unknown"),
-        "sick" if it.health.has_full_disk => (Tone::Bad, "disk full"),
-        "online" if it.trouble.is_some() => (Tone::Warn, "disk trouble"),
-        "online" => (Tone::Good, "online"),
-        "silent" => (Tone::Unknown, it.state.as_str()),
-        "down" | "sick" => (Tone::Bad, it.state.as_str()),
-        _ => (Tone::Warn, it.state.as_str()),
-    };
+fn broker_row(snapshot: &Snapshot, it: &Broker) -> Markup {
     let used = it.total_bytes.saturating_sub(it.free_bytes);
     let is_nearly_full = used > it.total_bytes / 100 * DISK_WARNING_PERCENT;
     let connections = i64::from(it.native_connections) + i64::from(it.kafka_connections);
     html! {
         tr data-broker=(it.broker) {
             td {
-                b { (it.broker) }
+                a href=(links::broker(it.broker)) { b { (it.broker) } }
                 @if it.broker == snapshot.figures.controller { " " span.tag { "controller" } }
             }
-            td title=[it.trouble.as_ref()] { (ui::badge(tone, state)) }
+            td title=[it.trouble.as_ref()] { (broker::state(snapshot, it)) }
             td.grow.wide.dim { span.mono { (ui::name(&it.address)) } " " span.tag { (ui::name(&it.version)) } }
             td.num.wide { (grouped(it.leaders)) }
             td.num.wide { (grouped(it.replicas)) }

@@ -1,13 +1,15 @@
 //! The table of the console's routes.
 
 use super::{
-    assets, group, groups, jump, login, moves, overview, record, topic, topics, transactions, users,
+    access, assets, broker, group, groups, jump, login, moves, overview, record, topic, topics,
+    transactions,
 };
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
     let tables = [
         overview::routes(),
+        broker::routes(),
         topics::routes(),
         topic::routes(),
         record::routes(),
@@ -15,7 +17,7 @@ pub(crate) fn routes() -> Vec<Route> {
         group::routes(),
         moves::routes(),
         transactions::routes(),
-        users::routes(),
+        access::routes(),
         jump::routes(),
         login::routes(),
         assets::routes(),

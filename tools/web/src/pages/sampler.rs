@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use thalweg_client::{Admin, AdminError, ErrorCode};
+use thalweg_operations::Failure;
 use thalweg_operations::clock::{Started, wall_clock};
 use thalweg_operations::cluster::{self, Trouble};
 use thalweg_operations::monitor::poll::{self, Scope};
@@ -201,7 +202,7 @@ impl Worker {
         if self.refusal.is_none() {
             match poll::round(&self.admin, Scope::Cluster, self.started, ROUND_MAX).await {
                 Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => {
-                    self.refusal = Some((clock::now(), error.to_string()));
+                    self.refusal = Some((clock::now(), Failure::from(error).into_text()));
                     self.monitor.forget_brokers();
                 }
                 result => return result.map(|it| self.monitor.apply(it)),
@@ -235,11 +236,12 @@ fn idle_pause(figures: &Figures) -> Duration {
 /// Leaves out stray folders, for which every broker would have to list its disks.
 async fn problems(admin: &Admin) -> Option<Problems> {
     let inspection = cluster::inspect(admin).await.ok()?;
+    let differences = inspection.differing_defaults().await;
     let trouble = Trouble::find(&inspection.survey, inspection.voters, inspection.offline).await;
     let cluster = &inspection.survey.cluster;
     Some(Problems {
         headline: trouble.headline(cluster),
         leaderless: trouble.leaderless(),
-        warnings: trouble.warnings(cluster),
+        warnings: [trouble.warnings(cluster), differences].concat(),
     })
 }

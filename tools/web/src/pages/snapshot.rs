@@ -46,7 +46,7 @@ impl Snapshot {
         if self.silence.is_some() {
             (Tone::Unknown, "The cluster does not answer".to_owned())
         } else if self.refusal.is_some() {
-            (Tone::Unknown, "You may not see the health of the cluster".to_owned())
+            (Tone::Unknown, "Your user has no right to see the health of the cluster".to_owned())
         } else if self.brokers().next().is_none() {
             (Tone::Unknown, "Waiting for the brokers".to_owned())
         } else if problems.headline.is_some() {
@@ -74,7 +74,21 @@ impl Snapshot {
             let warnings = count(problems.warnings.len(), "warning");
             (Tone::Warn, format!("The cluster works, with {warnings}"))
         } else {
-            (Tone::Good, "The cluster is healthy".to_owned())
+            let activity = self.activity().map(|it| format!(", and {it}")).unwrap_or_default();
+            (Tone::Good, format!("The cluster is healthy{activity}"))
+        }
+    }
+
+    /// The drains or moves that are under way, as a part of a sentence.
+    pub(super) fn activity(&self) -> Option<String> {
+        let moves = self.figures.moves.as_ref()?;
+        let draining = moves.drains.iter().filter(|drain| drain.replicas > 0);
+        match (&draining.map(|drain| drain.broker).collect::<Vec<_>>()[..], moves.moves.len()) {
+            ([], 0) => None,
+            ([], 1) => Some("1 partition is moving".to_owned()),
+            ([], number) => Some(format!("{} are moving", count(number, "partition"))),
+            ([broker], _) => Some(format!("broker {broker} is draining")),
+            (brokers, _) => Some(format!("{} brokers are draining", brokers.len())),
         }
     }
 }

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use thalweg_operations::monitor::{Metric, Topic};
 use thalweg_operations::values::{count, grouped};
 
+use super::command_line::CommandLine;
 use super::ui::{self, Icon, Listing, Page, Paging, Section, Tone, links};
 use super::viewer::Viewer;
 use crate::extract::Query;
@@ -87,7 +88,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
                 (table(&viewer, &listing, paging.slice(&topics)))
                 (listing.pages(paging))
             } @else if query.q.is_empty() {
-                (no_topics())
+                (no_topics(&viewer))
             } @else {
                 (ui::empty("No topic has such a name", &html! {}))
             }
@@ -110,10 +111,10 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
     viewer.page(Page::new(Section::Topics, "Topics").summary(summary).actions(actions), &body)
 }
 
-pub(super) fn no_topics() -> Markup {
+pub(super) fn no_topics(viewer: &Viewer) -> Markup {
     let hint = html! {
         p { "Create a topic here, or in a terminal:" }
-        (ui::command(&["topic", "create", "orders"]))
+        (CommandLine::new("topic create", "orders").markup(viewer))
     };
     ui::empty("There are no topics yet", &hint)
 }
@@ -140,7 +141,9 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, topics: &[&Topic]) -> Markup {
                     td.wide { (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone())))) }
                     td.num { (ui::rate(it.records_per_second)) }
                     td.num.wide { (ui::byte_rate(it.bytes_per_second)) }
-                    td.num.wide { (grouped(it.records)) }
+                    td.num.wide title=(it.record_count) {
+                        @if it.record_count.is_upper_bound() { "≤ " } (grouped(it.records))
+                    }
                     td.num.wide { (ui::size(it.log_bytes)) }
                 }
             } }

@@ -16,6 +16,7 @@ use super::snapshot::Snapshot;
 use super::ui::{Page, Section, Sidebar, Tone};
 use crate::caller::Caller;
 use crate::error::HttpError;
+use crate::options::CommandOptions;
 use crate::web::Web;
 
 /// The caller of a page, with the cluster as this caller may see it.
@@ -23,8 +24,6 @@ pub(crate) struct Viewer {
     pub(crate) web: Web,
     pub(crate) client: Client,
     pub(crate) decoder: Decoder,
-    /// The value of `--broker` in shown commands.
-    pub(crate) broker_address: String,
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) may_change: bool,
     /// Whether the script asks, to update the live parts of an open page. It ignores all other parts.
@@ -39,6 +38,13 @@ impl Viewer {
     /// The whole document.
     pub(crate) fn page(&self, page: Page, body: &Markup) -> Response {
         Html(page.render(&self.sidebar(), self.is_repeatable, body).into_string()).into_response()
+    }
+
+    /// The options with which a command reaches the same cluster, as the same user.
+    pub(super) fn command_options(&self) -> CommandOptions {
+        let mut options = self.web.options().commands.clone();
+        options.security.extend_from_slice(self.caller.login_options());
+        options
     }
 
     pub(crate) fn series(&self, metric: &Metric) -> Series {
@@ -67,6 +73,7 @@ impl Viewer {
             ],
             health: self.snapshot.refusal.is_none().then_some((tone, word)),
             user: self.caller.user(),
+            hides_cluster: self.snapshot.refusal.is_some(),
             is_read_only: !self.may_change,
         }
     }
@@ -82,7 +89,6 @@ impl FromRequestParts<Web> for Viewer {
             web: web.clone(),
             client: caller.client().clone(),
             decoder: web.decoder().clone(),
-            broker_address: web.broker_address().to_owned(),
             snapshot: sampler.snapshot(),
             may_change: web.allows_changes(),
             is_refresh: parts.headers.contains_key("thalweg-refresh"),

@@ -3,8 +3,9 @@
 use thalweg_harness::until_blocking;
 
 use super::html::{attributes, element, text};
-use super::{Http, line, publish_numbers, started};
+use super::{Http, line, publish_numbers, run_shown, started};
 use crate::access::{ADMIN_PASSWORD, Secured};
+use crate::command_line::moves::{good, two_brokers};
 
 fn links(page: &str, table: &str) -> Vec<String> {
     let all = attributes(element(page, table), "href");
@@ -68,6 +69,37 @@ fn each_user_has_a_sample_of_permitted_things() {
         assert!(!reader.get(path).good().text().contains("hidden-"), "{path}");
     }
     let overview = reader.get("/").text();
-    assert!(text(&overview, "verdict").starts_with("You may not see the health"), "{overview}");
+    assert!(text(&overview, "verdict").starts_with("Your user has no right"), "{overview}");
+    assert!(!text(&overview, "verdict").contains("(7)"), "{overview}");
+    assert_eq!(links(&overview, "sections"), ["/", "/topics", "/groups", "/transactions"]);
     assert!(!overview.contains(&secured.broker.address), "{overview}");
+}
+
+#[test]
+fn broker_has_a_page_with_its_settings() {
+    let (_folder, broker, http) = started();
+    line(&broker, "cluster set topic_defaults.retention.ms=36h").good();
+    let page = http.get("/brokers/1").good().text();
+    assert!(text(&page, "settings").contains("topic_defaults.retention.ms36hcluster"), "{page}");
+    assert!(text(&page, "default-settings").contains("limits.partitions_max"), "{page}");
+    assert!(text(&page, "directories").contains("online"), "{page}");
+    assert!(run_shown(&broker, &page).good().stdout.contains("limits.partitions_max"));
+    http.get("/brokers/9").failed(404, &["no broker 9"]);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn move_is_no_lack_of_replicas() {
+    let (_folder, first, mut second) = two_brokers();
+    assert_eq!(second.stop(), 0);
+    good(&first, "cluster move events:0 --to 2");
+    let http = Http::of(&first);
+    until_blocking("the list shows the move", || {
+        let topics = text(&http.get("/topics").good().text(), "list");
+        assert!(!topics.contains("under-replicated"), "{topics}");
+        topics.contains("1 moving")
+    });
+    until_blocking("the broker that is down has a remedy", || {
+        text(&http.get("/").good().text(), "problems").contains("thalweg cluster remove 2")
+    });
 }

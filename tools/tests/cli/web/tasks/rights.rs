@@ -21,18 +21,28 @@ fn pages_apply_the_rights_of_the_user() {
 
     let admin = Http::secured(&secured).logged_in("admin", ADMIN_PASSWORD);
     assert!(admin.get("/topics/events/0/0").good().text().contains("payroll"));
-    let users = admin.get("/users?user=writer").good().text();
-    assert!(text(&users, "users").contains("reader") && !text(&users, "acls").contains("reader"));
+    assert!(text(&admin.get("/users").good().text(), "users").contains("reader"));
+    assert_eq!(admin.get("/users?user=writer").header("location"), Some("/users/writer"));
+    let acls = text(&admin.get("/users/writer").good().text(), "acls");
+    assert!(acls.contains("writer") && !acls.contains("reader"), "{acls}");
 
     let reader = log_in("reader");
     for path in ["/topics/events/0/0", "/topics/events?tab=groups"] {
         assert!(!reader.get(path).good().text().contains("payroll"), "{path}");
     }
-    for path in ["/groups/payroll", "/groups/payroll/reset?to=end", "/users"] {
+    for path in [
+        "/groups/payroll",
+        "/groups/payroll/reset?to=end",
+        "/users",
+        "/acls",
+        "/quotas",
+        "/brokers/1",
+    ] {
         assert_eq!(reader.get(path).status, 403, "{path}");
     }
     assert_eq!(reader.form("/topics/events/publish", &[("value", "a")]).status, 403);
     assert_eq!(reader.form("/topics/events/delete", &[("confirm", "events")]).status, 403);
+    assert_eq!(reader.form("/users/reader/roles", &[("admin", "on")]).status, 403);
 
     let writer = log_in("writer");
     for path in ["", "/0/0", "/tail", "/publish?copy=0/0"] {
@@ -56,6 +66,12 @@ fn read_only_console_searches_but_changes_nothing() {
         "/topics/events/publish",
         "/topics/events/settings",
         "/topics/events/delete",
+        "/topics/events/add-partitions",
+        "/topics/events/delete-records",
+        "/new-user",
+        "/users/ada/password",
+        "/acls",
+        "/quotas",
         "/groups/alerts/reset",
         "/groups/alerts/delete",
     ] {

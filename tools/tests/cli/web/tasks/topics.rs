@@ -1,7 +1,9 @@
 //! Creating, changing and deleting topics, and the lists of moves and transactions.
 
+use thalweg_harness::until_blocking;
+
 use super::html::{input, text};
-use super::{line, run_shown, started};
+use super::{line, publish_numbers, run_shown, started};
 use crate::transactions::OpenProduce;
 
 #[test]
@@ -34,6 +36,68 @@ fn topic_is_created_changed_and_deleted() {
     http.get("/topics/new").failed(404, &["new"]);
     run_shown(&broker, &refused).good();
     assert_eq!(retention(), "topic");
+}
+
+#[test]
+fn setting_needs_its_unit_and_asks_before_it_deletes() {
+    let (_folder, broker, http) = started();
+    publish_numbers(&broker, 3);
+    let tab = http.get("/topics/events?tab=settings").good().text();
+    assert_eq!(input(&tab, "value"), "7d");
+    assert!(!text(&tab, "settings").contains("9223372036854775807"), "{tab}");
+    let described = || line(&broker, "topic describe events").good().stdout;
+    let before = described();
+    let path = "/topics/events/settings";
+    for (key, value) in [("retention.ms", "7"), ("retention.bytes", "10"), ("segment.ms", "6m")] {
+        http.form(path, &[("key", key), ("value", value)]).failed(400, &["with its unit"]);
+    }
+    let created = http.form("/new-topic", &[("name", "new"), ("configs", "retention.ms=7")]);
+    created.failed(400, &["the unit is missing"]);
+    let shorter = [("key", "retention.ms"), ("value", "2 hours")];
+    let question = text(&http.form(path, &shorter).good().text(), "losses");
+    assert!(question.contains("with 3 records, keeps records for only 2h"), "{question}");
+    let answer = |name| http.form(path, &[&shorter[..], &[("confirm", name)]].concat());
+    answer("").failed(400, &["type the name"]);
+    assert_eq!(described(), before);
+    answer("events").good();
+    assert!(described().contains("7200000"));
+    let longer = http.form(path, &[("key", "retention.ms"), ("value", "unlimited")]).good().text();
+    assert_eq!(text(&longer, "done"), "retention.ms is changed.");
+}
+
+#[test]
+fn offsets_of_a_compacted_topic_are_no_record_count() {
+    let (_folder, broker, http) = started();
+    line(&broker, "topic alter events -c cleanup.policy=compact").good();
+    publish_numbers(&broker, 3);
+    let tab = || http.get("/topics/events?tab=settings").good().text();
+    assert!(text(&tab(), "delete-form").contains("with up to 3 records"));
+    until_blocking("the head has the count", || {
+        text(&tab(), "summary").contains("up to 3 records")
+    });
+}
+
+#[test]
+fn previewed_records_are_deleted_and_partitions_added() {
+    let (_folder, broker, http) = started();
+    publish_numbers(&broker, 3);
+    let path = "/topics/events/delete-records";
+    for query in ["before=4", "before=4&partition=0"] {
+        http.get(&format!("{path}?{query}")).failed(404, &["nothing was deleted"]);
+    }
+    http.get(&format!("{path}?before=soon")).failed(400, &["such as 4711"]);
+    let preview = http.get(&format!("{path}?before=end")).good().text();
+    assert!(text(&preview, "losses").contains("3 records"), "{preview}");
+    publish_numbers(&broker, 1);
+    let starts = input(&preview, "starts");
+    http.form(path, &[("starts", &starts)]).failed(400, &["nothing was deleted"]);
+    http.form(path, &[("starts", "0:-1"), ("confirm", "events")]).failed(400, &["preview"]);
+    http.form(path, &[("starts", &starts), ("confirm", "events")]).good();
+    assert_eq!(line(&broker, "consume events").good().stdout, "0\n");
+
+    let add = |count| http.form("/topics/events/add-partitions", &[("partitions", count)]);
+    assert_eq!(add("3").status, 303);
+    add("2").failed(400, &["form-error", "has 3 partitions"]);
 }
 
 #[test]

@@ -35,6 +35,12 @@ function announce(text) {
   if (!banner || banner.textContent === text) return;
   banner.textContent = text;
   banner.hidden = text === "";
+  // The next update restores the badge.
+  const health = document.querySelector("#health .badge");
+  if (health && text !== "") {
+    health.setAttribute("data-tone", "unknown");
+    health.textContent = "Unknown";
+  }
 }
 
 /** @param {Document} page */

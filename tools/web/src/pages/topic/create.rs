@@ -58,10 +58,16 @@ fn head() -> Page {
     Page::new(Section::Topics, "New topic").crumb("Topics", "/topics")
 }
 
+/// Parses a line with `KEY=VALUE`.
+fn setting(line: &str) -> Result<(String, String), HttpError> {
+    let (key, text) = form::required("setting", line.trim(), values::pair)?;
+    let value = form::setting_value(&key, &text)?;
+    Ok((key, value))
+}
+
 impl NewTopic {
     /// Returns the warnings.
     async fn create(&self, viewer: &Viewer) -> Result<Vec<String>, HttpError> {
-        let setting = |line: &str| form::required("setting", line.trim(), values::pair);
         let factor = &self.replication_factor;
         let request = TopicRequest {
             topic: self.name.trim().to_owned(),
@@ -78,7 +84,8 @@ impl NewTopic {
         let command = CommandLine::new("topic create", name)
             .option("--partitions", self.partitions.trim())
             .option("--replication-factor", self.replication_factor.trim());
-        form::lines(&self.configs).fold(command, |it, line| it.option("--config", line.trim()))
+        let settings = form::lines(&self.configs).filter_map(|line| setting(line).ok());
+        settings.fold(command, |it, (key, value)| it.option("--config", &format!("{key}={value}")))
     }
 
     fn page(&self, viewer: &Viewer, error: Option<&HttpError>) -> Response {
@@ -109,7 +116,7 @@ impl NewTopic {
                     textarea.mono name="configs" rows="3" placeholder="retention.ms=7d" {
                         (form::area_text(&self.configs))
                     }
-                    small { "One KEY=VALUE on each line" }
+                    small { "One KEY=VALUE on each line; durations and sizes with their units" }
                 }
                 div.buttons {
                     button #create-submit .primary disabled[!viewer.may_change] {

@@ -33,7 +33,7 @@ pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Markup) -
             (ui::topic_health(it))
             span.dim {
                 (values::count(it.partitions.len(), "partition")) " · "
-                (values::count(it.records, "record")) " · " (ui::size(it.log_bytes)) " · "
+                (it.record_count) " · " (ui::size(it.log_bytes)) " · "
                 (ui::rate(it.records_per_second)) " records/s"
             }
         }

@@ -1,6 +1,8 @@
 //! The pages of one topic: its records, search, live tail and publishing, and its other tabs.
 
+mod add_partitions;
 mod create;
+mod delete_records;
 mod draft;
 mod frame;
 mod listing;

@@ -20,6 +20,7 @@ pub(in crate::pages) fn routes() -> Vec<Route> {
         tail::routes(),
         publish::routes(),
         republish::routes(),
+        partitions::routes(),
         settings::routes(),
         create::routes(),
     ]

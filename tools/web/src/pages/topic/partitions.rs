@@ -5,8 +5,15 @@ use thalweg_client::{BrokerId, DescribedPartition, DescribedTopic};
 use thalweg_operations::monitor::{Metric, Rate};
 use thalweg_operations::{topics, values};
 
-use crate::pages::ui::{self, Paging, Tone, links};
+use super::{add_partitions, delete_records};
+use crate::pages::ui::{self, Icon, Paging, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+/// The routes of the pages to which this tab leads.
+pub(super) fn routes() -> Vec<Route> {
+    add_partitions::routes().into_iter().chain(delete_records::routes()).collect()
+}
 
 pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<usize>) -> Markup {
     let lagging = topics::lagging(&viewer.client.admin(), topic).await;
@@ -22,6 +29,16 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<us
     let series = |metric: fn(String) -> Metric| viewer.series(&metric(topic.name.clone()));
     let table = html! {
         div.stack {
+            @if viewer.may_change && !topic.internal {
+                div.buttons {
+                    a #add-partitions .button href={ (links::topic(&topic.name)) "/add-partitions" } {
+                        (ui::icon(Icon::Plus)) "Add partitions"
+                    }
+                    a #delete-records .button href={ (links::topic(&topic.name)) "/delete-records" } {
+                        (ui::icon(Icon::Trash)) "Delete records"
+                    }
+                }
+            }
             @if let Some(sampled) = sampled { (ui::strip(&[sampled])) }
             div.scroll { table #partitions {
                 thead { tr {
@@ -51,6 +68,9 @@ fn row(topic: &str, it: &DescribedPartition, trouble: &str, rate: Option<Rate>) 
     let state = match trouble {
         "" => ui::badge(Tone::Good, "healthy"),
         _ if it.leader == BrokerId::NONE || it.error.is_some() => ui::badge(Tone::Bad, trouble),
+        _ if it.moving.is_some() && topics::out_of_sync(it).next().is_none() => {
+            ui::badge(Tone::Plain, trouble)
+        }
         _ => ui::badge(Tone::Warn, trouble),
     };
     html! {

@@ -38,7 +38,7 @@ impl Selected {
     fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
         let command = CommandLine::new("republish", topic).option("--to", self.to.trim());
         let places = self.places().unwrap_or_default();
-        places.iter().fold(command, |command, place| command.operand(&place.to_string()))
+        places.iter().fold(command, |command, place| command.argument(&place.to_string()))
     }
 }
 

@@ -4,17 +4,19 @@ use axum::response::{Html, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{ConfigSource, DescribedTopic};
-use thalweg_operations::topics::{self, SettingSources, TopicChange};
-use thalweg_operations::values;
+use thalweg_operations::topics::{self, RecordCount, SettingSources, TopicChange};
 
 use super::frame::{Tab, frame};
 use crate::error::HttpError;
 use crate::extract::{Form, Path};
 use crate::pages::command_line::CommandLine;
-use crate::pages::form::{self, Confirmation};
-use crate::pages::ui::{self, Tone, links};
+use crate::pages::form::{self, Confirmation, Report};
+use crate::pages::ui::{self, SettingRow, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
+
+/// The settings that people look for most. They follow those that the topic sets itself.
+const COMMON: [&str; 4] = ["retention.ms", "retention.bytes", "cleanup.policy", topics::MINIMUM];
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -30,12 +32,18 @@ pub(super) fn routes() -> Vec<Route> {
 struct Setting {
     key: String,
     value: String,
+    /// The answer to the question before a change that deletes records.
+    confirm: Option<String>,
 }
 
 pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
     let retention = topic.configs.iter().find(|it| it.key == "retention.ms");
-    let setting = retention.map(|it| Setting { key: it.key.clone(), value: it.value.clone() });
-    body(viewer, topic, &setting.unwrap_or_default(), &html! {}).await
+    let setting = retention.map(|it| Setting {
+        key: it.key.clone(),
+        value: topics::readable_value(&it.key, &it.value),
+        confirm: None,
+    });
+    body(viewer, topic, &setting.unwrap_or_default(), None).await
 }
 
 async fn command(
@@ -51,19 +59,17 @@ async fn alter(
     Path(name): Path<String>,
     Form(setting): Form<Setting>,
 ) -> Result<Response, HttpError> {
-    let admin = viewer.client.admin();
-    let altered = topics::alter(&admin, &name, &setting.change()).await.map_err(HttpError::from);
-    let result = html! {
-        (form::error(altered.as_ref().err()))
-        @if let Ok(altered) = &altered {
-            div #alter-done { (ui::notice(Tone::Good, &html! { code { (setting.key) } " is changed." })) }
-            (form::warnings(&altered.warnings))
+    let report = match setting.unconfirmed_losses(&viewer, &name).await {
+        Ok(losses) if losses.is_empty() => setting.apply(&viewer, &name).await,
+        Ok(losses) => {
+            let question = setting.question(&viewer, &name, &losses);
+            return Ok(frame(&viewer, &name, Tab::Settings, &question));
         }
+        Err(error) => Err(error),
     };
-    let topic = admin.describe_topic(&name).await?;
-    let body = body(&viewer, &topic, &setting, &result).await;
-    let page = frame(&viewer, &name, Tab::Settings, &body);
-    Ok(form::with_status(page, altered.as_ref().err()))
+    let topic = viewer.client.admin().describe_topic(&name).await?;
+    let body = body(&viewer, &topic, &setting, Some(&report)).await;
+    Ok(form::with_status_of(frame(&viewer, &name, Tab::Settings, &body), Some(&report)))
 }
 
 async fn delete(
@@ -81,56 +87,98 @@ async fn body(
     viewer: &Viewer,
     topic: &DescribedTopic,
     setting: &Setting,
-    result: &Markup,
+    report: Option<&Report>,
 ) -> Markup {
     let sources = SettingSources::find(&viewer.client.admin(), topic).await;
-    let records: i64 =
-        topic.partitions.iter().map(|it| it.high_watermark.since(it.log_start)).sum();
+    let rows = topic.configs.iter().map(|it| SettingRow {
+        key: &it.key,
+        value: topics::readable_value(&it.key, &it.value),
+        source: sources.name(it),
+        doc: &it.doc,
+        is_changed: it.source == ConfigSource::Topic,
+    });
+    let mut rows: Vec<_> = rows.collect();
+    let rank = |key| COMMON.iter().position(|it| *it == key).unwrap_or(COMMON.len());
+    rows.sort_by_key(|row| (!row.is_changed, rank(row.key)));
     let effect = html! {
-        p { "This deletes the topic with its " (values::count(records, "record")) ". It cannot be undone." }
+        p { "This deletes the topic with " (RecordCount::of(topic)) ". It cannot be undone." }
         (CommandLine::new("topic delete", &topic.name).markup(viewer))
     };
     let action = format!("{}/delete", links::topic(&topic.name));
+    let may_change = viewer.may_change && !topic.internal;
     html! {
         div.stack {
-            (result)
-            div.scroll { table #settings {
-                thead { tr { th { "Setting" } th { "Value" } th { "From" } th.wide { "Meaning" } } }
-                tbody { @for it in &topic.configs {
-                    tr.changed[it.source == ConfigSource::Topic] {
-                        td.mono { (it.key) }
-                        td.mono { (ui::name(&it.value)) }
-                        td.dim { (sources.name(it)) }
-                        td.meaning.dim.wide { (ui::prose(&it.doc)) }
-                    }
-                } }
-            } }
+            (form::report(report))
+            @if may_change { (setting.form(viewer, topic)) }
+            (ui::settings_table("settings", rows.into_iter()))
         }
-        @if viewer.may_change && !topic.internal {
-            div.columns {
-                (ui::section("Change a setting", &html! {}, &setting.form(viewer, topic)))
-                (ui::section("Delete the topic", &html! {}, &Confirmation::form(&action, "topic", &topic.name, &effect)))
-            }
+        @if may_change {
+            (ui::section("Delete the topic", &html! {}, &Confirmation::form(&action, "topic", &topic.name, &effect)))
         }
     }
 }
 
 impl Setting {
-    fn change(&self) -> TopicChange {
+    /// `None` stands for the default.
+    fn new_value(&self) -> Result<Option<String>, HttpError> {
+        let text = self.value.trim();
+        (!text.is_empty()).then(|| form::setting_value(&self.key, text)).transpose()
+    }
+
+    fn change(&self) -> Result<TopicChange, HttpError> {
         let key = self.key.clone();
-        match self.value.trim() {
-            "" => TopicChange { resets: vec![key], ..TopicChange::default() },
-            value => {
-                TopicChange { configs: vec![(key, value.to_owned())], ..TopicChange::default() }
-            }
+        Ok(match self.new_value()? {
+            None => TopicChange { resets: vec![key], ..TopicChange::default() },
+            Some(value) => TopicChange { configs: vec![(key, value)], ..TopicChange::default() },
+        })
+    }
+
+    /// The deletions to which the user has yet to agree. Nobody is asked about a change that the
+    /// brokers would refuse.
+    async fn unconfirmed_losses(
+        &self,
+        viewer: &Viewer,
+        topic: &str,
+    ) -> Result<Vec<String>, HttpError> {
+        if let Some(typed) = &self.confirm {
+            return Confirmation::typed(typed).check("topic", topic).map(|()| Vec::new());
+        }
+        let (admin, trial) =
+            (viewer.client.admin(), TopicChange { validate: true, ..self.change()? });
+        topics::alter(&admin, topic, &trial).await?;
+        Ok(topics::losses(&admin, &[topic.to_owned()], &trial).await?)
+    }
+
+    async fn apply(&self, viewer: &Viewer, topic: &str) -> Report {
+        let altered = topics::alter(&viewer.client.admin(), topic, &self.change()?).await?;
+        Ok(form::reported(altered, |_| format!("`{}` is changed.", self.key)))
+    }
+
+    fn question(&self, viewer: &Viewer, topic: &str, losses: &[String]) -> Markup {
+        let href = links::topic(topic);
+        let value = Some(self.value.trim()).filter(|it| !it.is_empty()).unwrap_or("its default");
+        let effect = html! {
+            div #losses { (ui::notice(Tone::Warn, &html! {
+                p { "Nothing is changed yet. If " code { (self.key) } " is set to " b { (ui::name(value)) } ":" }
+                ul { @for loss in losses { li { (loss) } } }
+                p { "Deleted records cannot be restored." }
+            })) }
+            input type="hidden" name="key" value=(self.key);
+            input type="hidden" name="value" value=(self.value);
+            (self.command(topic).markup(viewer))
+        };
+        html! {
+            (Confirmation::form_with_button(&format!("{href}/settings"), "Change the setting", topic, &effect))
+            p { a #alter-cancel href={ (href) "?tab=settings" } { "Keep the setting as it is" } }
         }
     }
 
     fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
         let command = CommandLine::new("topic alter", topic);
-        match self.value.trim() {
-            "" => command.option("--reset", &self.key),
-            value => command.option("--config", &format!("{}={value}", self.key)),
+        // The command would take a number without a unit, which the form refuses.
+        match self.new_value().unwrap_or_else(|_| Some("VALUE".to_owned())) {
+            None => command.option("--reset", &self.key),
+            Some(value) => command.option("--config", &format!("{}={value}", self.key)),
         }
     }
 
@@ -142,12 +190,13 @@ impl Setting {
                     label.field {
                         span { "Setting" }
                         select #alter-key name="key" { @for it in &topic.configs {
-                            option selected[it.key == self.key] data-value=(it.value) { (it.key) }
+                            option selected[it.key == self.key] data-value=(topics::readable_value(&it.key, &it.value)) { (it.key) }
                         } }
                     }
                     label.field {
                         span { "Value" }
                         input #alter-value .mono name="value" value=(self.value) placeholder="the default";
+                        small { "With its unit: 7d, 12h, 10GiB, unlimited" }
                     }
                 }
                 div.buttons { button #alter-submit { "Change the setting" } }

@@ -16,6 +16,8 @@ const SHADES: i64 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Health {
     InSync,
+    /// A move adds replicas, and all former replicas are in sync.
+    Moving,
     Unknown,
     UnderReplicated,
     Leaderless,
@@ -25,10 +27,12 @@ impl Health {
     const fn of(partition: &Partition) -> Self {
         if partition.leader < 0 {
             Self::Leaderless
-        } else if partition.in_sync < partition.replicas {
+        } else if partition.is_under_replicated {
             Self::UnderReplicated
         } else if partition.error.is_some() {
             Self::Unknown
+        } else if partition.is_moving {
+            Self::Moving
         } else {
             Self::InSync
         }
@@ -40,7 +44,7 @@ impl Health {
 
     const fn tone(self) -> Tone {
         match self {
-            Self::InSync => Tone::Good,
+            Self::InSync | Self::Moving => Tone::Good,
             Self::Unknown => Tone::Unknown,
             Self::UnderReplicated => Tone::Warn,
             Self::Leaderless => Tone::Bad,
@@ -50,6 +54,7 @@ impl Health {
     const fn words(self) -> &'static str {
         match self {
             Self::InSync => "in sync",
+            Self::Moving => "moving",
             Self::Unknown => "not known",
             Self::UnderReplicated => "under-replicated",
             Self::Leaderless => "without a leader",
@@ -96,7 +101,7 @@ pub(crate) fn strip(topics: &[&Topic]) -> Markup {
             @for (topic, it) in cells {
                 @let health = Health::of(it);
                 @let place = format!("{}:{}", topic.topic, it.partition);
-                @if health == Health::InSync {
+                @if health <= Health::Moving {
                     @let shade = (tenths(it).max(0).saturating_mul(SHADES) - 1).div_euclid(fastest) + 1;
                     i class={ "s" (shade) } title={ (place) ", " (text::rate(it.records_per_second)) "/s" } {}
                 } @else {

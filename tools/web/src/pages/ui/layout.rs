@@ -34,6 +34,8 @@ pub(crate) struct Sidebar<'a> {
     /// The health of the cluster in a word.
     pub(crate) health: Option<(Tone, &'static str)>,
     pub(crate) user: Option<&'a str>,
+    /// Whether to leave out the sections that need the right to describe the cluster.
+    pub(crate) hides_cluster: bool,
     pub(crate) is_read_only: bool,
 }
 
@@ -110,6 +112,10 @@ impl Page {
     }
 
     fn sidebar(&self, sidebar: &Sidebar<'_>) -> Markup {
+        let is_offered = |section| {
+            !(sidebar.hides_cluster && matches!(section, Section::Moves | Section::Users))
+        };
+        let sections = SECTIONS.into_iter().enumerate().filter(|(_, it)| is_offered(it.0));
         html! {
             aside.sidebar {
                 a.brand href="/" { (logo()) "Thalweg" }
@@ -117,7 +123,7 @@ impl Page {
                     (icon(Icon::Search)) span { "Jump to" } kbd { "Ctrl K" }
                 }
                 nav #sections data-live aria-label="Sections" {
-                    @for (index, (section, label, href, picture)) in SECTIONS.into_iter().enumerate() {
+                    @for (index, (section, label, href, picture)) in sections {
                         a href=(href) aria-current=[(self.section == Some(section)).then_some("page")]
                             data-key=(index + 1) data-key-help=(label) {
                             (icon(picture)) span { (label) }

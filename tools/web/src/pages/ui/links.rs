@@ -14,6 +14,14 @@ pub(crate) fn group(name: &str) -> String {
     format!("/groups/{}", link::segment(name))
 }
 
+pub(crate) fn user(name: &str) -> String {
+    format!("/users/{}", link::segment(name))
+}
+
+pub(crate) fn broker(id: i32) -> String {
+    format!("/brokers/{id}")
+}
+
 /// Leaves out the parameters whose value is empty.
 pub(crate) fn with_query(path: &str, pairs: &[(&str, &str)]) -> String {
     let given: Vec<_> = pairs.iter().copied().filter(|(_, value)| !value.is_empty()).collect();

@@ -11,6 +11,7 @@ pub(crate) mod links;
 mod listing;
 mod parts;
 mod plot;
+mod settings;
 mod text;
 
 pub(crate) use chart::{chart, sparkline};
@@ -21,5 +22,6 @@ pub(crate) use listing::{Listing, Paging};
 pub(crate) use parts::{
     Tone, badge, command, command_line, empty, meter, notice, section, stats, verdict,
 };
+pub(crate) use settings::{SettingRow, settings_table};
 pub(crate) use text::{age, byte_rate, name, number, prose, rate, size};
 pub(crate) use thalweg_operations::values::shell_word as quote;

@@ -1,0 +1,254 @@
+//! The page `/acls`: all ACLs, and the forms that add and remove a single ACL.
+
+use std::net::IpAddr;
+
+use axum::response::{Html, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_client::access::{
+    Acl, Operation, Pattern, PatternKind, Permission, ResourceKind, WILDCARD,
+};
+use thalweg_operations::access::{self, ShownAcl};
+
+use super::frame;
+use crate::error::HttpError;
+use crate::extract::{Form, Query};
+use crate::pages::command_line::CommandLine;
+use crate::pages::form::{self, Report};
+use crate::pages::ui::{self, Icon, Paging, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+/// The choices of the form.
+const RESOURCES: [ResourceKind; 4] = [
+    ResourceKind::Topic,
+    ResourceKind::Group,
+    ResourceKind::TransactionalId,
+    ResourceKind::Cluster,
+];
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::get("/acls", show),
+        Route::post("/acls", add),
+        Route::post("/acls/command", command).changes_nothing(),
+        Route::post("/acls/remove", remove),
+    ]
+}
+
+#[derive(Debug, Deserialize)]
+struct Parameters {
+    page: Option<usize>,
+}
+
+/// An ACL as people type it.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct TypedAcl {
+    user: String,
+    permission: String,
+    operation: String,
+    resource: String,
+    name: String,
+    host: String,
+}
+
+/// The fields of a [`ShownAcl`]. Kafka's tools can store ACLs that no typed name stands for.
+#[derive(Debug, Deserialize)]
+struct StoredAcl {
+    user: String,
+    permission: String,
+    operation: String,
+    resource: String,
+    pattern: String,
+    name: String,
+    host: String,
+}
+
+async fn show(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
+    page(&viewer, &TypedAcl::default(), None, query.page).await
+}
+
+async fn command(viewer: Viewer, Form(typed): Form<TypedAcl>) -> Html<String> {
+    form::command_fragment(&viewer, &typed.command())
+}
+
+async fn add(viewer: Viewer, Form(typed): Form<TypedAcl>) -> Result<Response, HttpError> {
+    let report = typed.add(&viewer).await;
+    page(&viewer, &typed, Some(&report), None).await
+}
+
+async fn remove(viewer: Viewer, Form(stored): Form<StoredAcl>) -> Result<Response, HttpError> {
+    let report = stored.remove(&viewer).await;
+    page(&viewer, &TypedAcl::default(), Some(&report), None).await
+}
+
+async fn page(
+    viewer: &Viewer,
+    typed: &TypedAcl,
+    report: Option<&Report>,
+    page: Option<usize>,
+) -> Result<Response, HttpError> {
+    let body = access::users(&viewer.client.admin()).await.map(|users| {
+        let acls: Vec<_> = users.iter().flat_map(|user| &user.acls).collect();
+        html! {
+            div.stack { (form::report(report)) (table(viewer, &acls, "/acls", page)) }
+            @if viewer.may_change { (ui::section("Add an ACL", &html! { "A denial wins" }, &typed.form(viewer))) }
+        }
+    });
+    Ok(form::with_status_of(frame::tab(viewer, "/acls", body)?, report))
+}
+
+/// Parses the value of a list of choices.
+fn choice<T>(label: &str, text: &str, from_name: fn(&str) -> Option<T>) -> Result<T, HttpError> {
+    form::required(label, text, |text| from_name(text).ok_or("expected one of the form's choices"))
+}
+
+fn select<'a>(label: &str, chosen: &str, choices: impl IntoIterator<Item = &'a str>) -> Markup {
+    let name = label.to_lowercase();
+    html! {
+        label.field {
+            span { (label) }
+            select id={ "acl-" (name) } name=(name) {
+                @for choice in choices { option selected[choice == chosen] { (choice) } }
+            }
+        }
+    }
+}
+
+impl TypedAcl {
+    async fn add(&self, viewer: &Viewer) -> Report {
+        let name = self.name.trim();
+        let pattern = match choice("resource", &self.resource, ResourceKind::from_name)? {
+            ResourceKind::Cluster => Pattern::cluster(),
+            topic @ ResourceKind::Topic => {
+                access::pattern(topic, &form::required("name", name, access::topic_pattern)?)
+            }
+            resource => access::pattern(resource, name),
+        };
+        let host = form::optional("host", &self.host, str::parse::<IpAddr>)?;
+        let acl = Acl {
+            user: form::required("user", self.user.trim(), access::user_name)?,
+            host: host.map_or_else(|| WILDCARD.to_owned(), |host| host.to_string()),
+            pattern,
+            operation: form::required("operation", &self.operation, access::operation)?,
+            permission: choice("permission", &self.permission, Permission::from_name)?,
+        };
+        Ok(frame::acl_report("Added", access::add_acls(&viewer.client.admin(), vec![acl]).await?))
+    }
+
+    fn command(&self) -> CommandLine<'_> {
+        let command = CommandLine::new("acl add", filled(&self.user, "USER"))
+            .argument(filled(&self.operation, Operation::Read.name()));
+        let command = match ResourceKind::from_name(&self.resource).unwrap_or(ResourceKind::Topic) {
+            ResourceKind::Cluster => command.flag("--cluster"),
+            resource => command.option(&format!("--{resource}"), filled(&self.name, "NAME")),
+        };
+        let command = command.option("--host", self.host.trim());
+        if self.permission == Permission::Deny.name() { command.flag("--deny") } else { command }
+    }
+
+    fn form(&self, viewer: &Viewer) -> Markup {
+        let is_offered = |operation: &&Operation| {
+            **operation == Operation::All
+                || RESOURCES.iter().any(|it| it.operations().contains(operation))
+        };
+        let operations = Operation::ALL.iter().filter(is_offered).map(|it| it.name());
+        html! {
+            form #acl-form .form method="post" action="/acls" data-command="/acls/command" {
+                div.fields {
+                    label.field {
+                        span { "User" }
+                        input #acl-user .mono name="user" value=(self.user) required autocomplete="off";
+                        small { "* stands for every user" }
+                    }
+                    (select("Permission", &self.permission, [Permission::Allow.name(), Permission::Deny.name()]))
+                    (select("Operation", filled(&self.operation, Operation::Read.name()), operations))
+                    (select("Resource", &self.resource, RESOURCES.map(ResourceKind::name)))
+                    label.field {
+                        span { "Name" }
+                        input #acl-name .mono name="name" value=(self.name) autocomplete="off";
+                        small { "orders, payments.* or *; none for the cluster" }
+                    }
+                    label.field {
+                        span { "Host" }
+                        input #acl-host .mono name="host" value=(self.host) placeholder="every host" autocomplete="off";
+                        small { "The IP address of the client" }
+                    }
+                }
+                div.buttons { button #acl-submit { (ui::icon(Icon::Plus)) "Add the ACL" } }
+                (self.command().markup(viewer))
+            }
+        }
+    }
+}
+
+fn filled<'a>(text: &'a str, placeholder: &'a str) -> &'a str {
+    Some(text.trim()).filter(|text| !text.is_empty()).unwrap_or(placeholder)
+}
+
+impl StoredAcl {
+    async fn remove(self, viewer: &Viewer) -> Report {
+        let pattern = Pattern {
+            resource: choice("resource", &self.resource, ResourceKind::from_name)?,
+            kind: choice("pattern", &self.pattern, PatternKind::from_name)?,
+            name: self.name,
+        };
+        let acl = Acl {
+            user: self.user.clone(),
+            host: self.host,
+            pattern,
+            operation: choice("operation", &self.operation, Operation::from_name)?,
+            permission: choice("permission", &self.permission, Permission::from_name)?,
+        };
+        let removed = access::remove_acls(&viewer.client.admin(), &self.user, vec![acl]).await?;
+        Ok(frame::acl_report("Removed", removed))
+    }
+}
+
+/// One page of these ACLs, on the page at `path`.
+pub(super) fn table(
+    viewer: &Viewer,
+    acls: &[&ShownAcl],
+    path: &str,
+    page: Option<usize>,
+) -> Markup {
+    if acls.is_empty() {
+        return html! { p #acls .dim { "There are no ACLs. Roles add the ACLs that clients usually need." } };
+    }
+    let paging = Paging::new(page, acls.len());
+    html! {
+        div.scroll { table #acls {
+            thead { tr {
+                th { "User" } th { "Permission" } th { "Operation" } th { "Resource" }
+                th.grow { "Name" } th { "Host" } th {}
+            } }
+            tbody { @for acl in paging.slice(acls) {
+                @let is_denial = acl.permission == Permission::Deny.name();
+                tr {
+                    td.mono { a href=(links::user(&acl.user)) { (ui::name(&acl.user)) } }
+                    td { (ui::badge(if is_denial { Tone::Warn } else { Tone::Plain }, acl.permission)) }
+                    td { (acl.operation) }
+                    td { (acl.resource) }
+                    td.mono.grow { (ui::name(&acl.typed_name())) }
+                    td.mono.wide[acl.host == WILDCARD] { (ui::name(&acl.host)) }
+                    td { @if viewer.may_change { (removal(acl)) } }
+                }
+            } }
+        } }
+        (paging.links(|page| format!("{path}?page={page}")))
+    }
+}
+
+fn removal(acl: &ShownAcl) -> Markup {
+    let fields = [
+        ("user", acl.user.as_str()),
+        ("permission", acl.permission),
+        ("operation", acl.operation),
+        ("resource", acl.resource),
+        ("pattern", acl.pattern),
+        ("name", acl.name.as_str()),
+        ("host", acl.host.as_str()),
+    ];
+    frame::removal("/acls/remove", &fields)
+}

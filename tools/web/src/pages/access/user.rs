@@ -1,0 +1,188 @@
+//! The page `/users/U`: the ACLs of a user, and the forms that change its roles and its login.
+
+use axum::response::{Html, Redirect, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_operations::access::{self, ListedUser};
+
+use super::roles::RoleForm;
+use super::{acls, frame};
+use crate::error::HttpError;
+use crate::extract::{Form, Path, Query};
+use crate::pages::command_line::CommandLine;
+use crate::pages::form::{self, Confirmation, Report};
+use crate::pages::ui::{self, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::get("/users/{user}", show),
+        Route::post("/users/{user}/roles", change_roles),
+        Route::post("/users/{user}/roles/command", typed_command).changes_nothing(),
+        Route::post("/users/{user}/password", set_password),
+        Route::post("/users/{user}/block", block),
+        Route::post("/users/{user}/unblock", unblock),
+        Route::post("/users/{user}/delete", delete),
+    ]
+}
+
+#[derive(Debug, Deserialize)]
+struct Parameters {
+    page: Option<usize>,
+}
+
+async fn show(
+    viewer: Viewer,
+    Path(name): Path<String>,
+    Query(query): Query<Parameters>,
+) -> Result<Response, HttpError> {
+    page(&viewer, &name, &RoleForm::default(), None, query.page).await
+}
+
+async fn typed_command(
+    viewer: Viewer,
+    Path(name): Path<String>,
+    Form(roles): Form<RoleForm>,
+) -> Html<String> {
+    form::command_fragment(&viewer, &command(&roles, &name))
+}
+
+async fn change_roles(
+    viewer: Viewer,
+    Path(name): Path<String>,
+    Form(typed): Form<RoleForm>,
+) -> Result<Response, HttpError> {
+    let report = grant_or_revoke(&viewer, &name, &typed).await;
+    let typed = if report.is_ok() { RoleForm::default() } else { typed };
+    page(&viewer, &name, &typed, Some(&report), None).await
+}
+
+async fn grant_or_revoke(viewer: &Viewer, name: &str, typed: &RoleForm) -> Report {
+    let (admin, roles) = (viewer.client.admin(), typed.roles()?);
+    Ok(if typed.revoke {
+        frame::acl_report("Removed", access::revoke(&admin, name, &roles).await?)
+    } else {
+        frame::acl_report("Added", access::grant(&admin, name, &roles).await?)
+    })
+}
+
+async fn set_password(viewer: Viewer, Path(name): Path<String>) -> Result<Response, HttpError> {
+    let password = access::generate_password();
+    let changed = access::set_password(&viewer.client.admin(), &name, &password).await?;
+    Ok(frame::password_page(&viewer, &name, &password, &changed.warnings))
+}
+
+async fn block(viewer: Viewer, Path(name): Path<String>) -> Result<Response, HttpError> {
+    let blocked = access::block(&viewer.client.admin(), &name).await?;
+    let report = Ok(form::reported(blocked, |_| "The user is blocked.".to_owned()));
+    page(&viewer, &name, &RoleForm::default(), Some(&report), None).await
+}
+
+async fn unblock(viewer: Viewer, Path(name): Path<String>) -> Result<Response, HttpError> {
+    let unblocked = access::unblock(&viewer.client.admin(), &name).await?;
+    let report = Ok(form::reported(unblocked, |_| "The user is no longer blocked.".to_owned()));
+    page(&viewer, &name, &RoleForm::default(), Some(&report), None).await
+}
+
+async fn delete(
+    viewer: Viewer,
+    Path(name): Path<String>,
+    Form(confirmation): Form<Confirmation>,
+) -> Result<Redirect, HttpError> {
+    confirmation.check("user", &name)?;
+    access::remove_user(&viewer.client.admin(), &name).await?;
+    Ok(Redirect::to("/users"))
+}
+
+fn command<'a>(typed: &RoleForm, name: &'a str) -> CommandLine<'a> {
+    typed.command(if typed.revoke { "user revoke" } else { "user grant" }, name)
+}
+
+/// Every name has a page, because the user of a certificate or a token needs no entry.
+async fn page(
+    viewer: &Viewer,
+    name: &str,
+    typed: &RoleForm,
+    report: Option<&Report>,
+    acl_page: Option<usize>,
+) -> Result<Response, HttpError> {
+    let user = access::users(&viewer.client.admin()).await?.into_iter().find(|it| it.user == name);
+    let (href, user) = (links::user(name), user.as_ref());
+    let own: Vec<_> = user.iter().flat_map(|user| &user.acls).collect();
+    let refusal = access::check_changeable(name).err().map(HttpError::from);
+    let body = html! {
+        div.stack {
+            (form::report(report))
+            @match (user, &refusal) {
+                (Some(user), _) => { (summary(user)) }
+                (None, Some(refusal)) => { p { (ui::prose(&refusal.message)) } }
+                (None, None) => { p { "No password and no ACL is stored for this name." } }
+            }
+        }
+        (ui::section("ACLs", &html! {}, &acls::table(viewer, &own, &href, acl_page)))
+        @if viewer.may_change && refusal.is_none() {
+            section { div.columns {
+                (ui::section("Change roles", &html! {}, &role_form(viewer, name, typed)))
+                @if let Some(user) = user { (login_forms(viewer, user)) }
+            } }
+        }
+    };
+    Ok(form::with_status_of(viewer.page(frame::head(name), &body), report))
+}
+
+fn summary(user: &ListedUser) -> Markup {
+    html! {
+        p #user-summary {
+            @if user.blocked { (ui::badge(Tone::Bad, "blocked")) " · " }
+            "Login: " (user.login()) " · Roles: "
+            @if user.roles.is_empty() { "none" } @else { (ui::name(&user.roles.join("; "))) }
+        }
+    }
+}
+
+fn role_form(viewer: &Viewer, name: &str, typed: &RoleForm) -> Markup {
+    let action = format!("{}/roles", links::user(name));
+    html! {
+        form #roles-form .form method="post" action=(action) data-command={ (action) "/command" } {
+            div.buttons {
+                label.check { input #roles-grant type="radio" name="revoke" value="false" checked[!typed.revoke]; "Grant" }
+                label.check { input #roles-revoke type="radio" name="revoke" value="true" checked[typed.revoke]; "Revoke" }
+            }
+            (typed.fields())
+            div.buttons { button #roles-submit { "Change the roles" } }
+            (command(typed, name).markup(viewer))
+        }
+    }
+}
+
+fn login_forms(viewer: &Viewer, user: &ListedUser) -> Markup {
+    let (name, href) = (user.user.as_str(), links::user(&user.user));
+    let action = |path: &str, subcommand: &'static str, effect: &str, button: &str| {
+        html! {
+            form.form method="post" action={ (href) "/" (path) } {
+                p { (effect) }
+                div.buttons { button id={ "user-" (path) } { (button) } }
+                (CommandLine::new(subcommand, name).markup(viewer))
+            }
+        }
+    };
+    let deletion = html! {
+        p { "This deletes the user's password, ACLs and quotas. It cannot be undone." }
+        (CommandLine::new("user remove", name).markup(viewer))
+    };
+    html! {
+        div {
+            @if !user.mechanisms.is_empty() {
+                @let effect = "The former password stops working, and the user's connections are closed.";
+                (ui::section("Password", &html! {}, &action("password", "user password", effect, "Set a new password")))
+            }
+            (ui::section("Blocking", &html! {}, &if user.blocked {
+                action("unblock", "user unblock", "The user is denied everything, whatever its roles are.", "Unblock the user")
+            } else {
+                action("block", "user block", "A blocked user is denied everything, and keeps its roles.", "Block the user")
+            }))
+            (ui::section("Delete the user", &html! {}, &Confirmation::form(&format!("{href}/delete"), "user", name, &deletion)))
+        }
+    }
+}

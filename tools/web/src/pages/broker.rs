@@ -1,0 +1,126 @@
+//! The page `/brokers/N`: the state, the disks and the settings of one broker.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use thalweg_operations::cluster::{self, BrokerDescription, BrokerStatus, ShownSetting};
+use thalweg_operations::monitor::Broker;
+use thalweg_operations::values::{self, grouped};
+
+use super::command_line::CommandLine;
+use super::snapshot::Snapshot;
+use super::ui::{self, Page, Section, SettingRow, Tone};
+use super::viewer::Viewer;
+use crate::error::HttpError;
+use crate::extract::Path;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::get("/brokers/{broker}", page)]
+}
+
+/// The state of a broker as a badge.
+pub(super) fn state(snapshot: &Snapshot, it: &Broker) -> Markup {
+    let (tone, state) = match it.health.health {
+        _ if snapshot.silence.is_some() => (Tone::Unknown, "unknown"),
+        "sick" if it.health.has_full_disk => (Tone::Bad, "disk full"),
+        "online" if it.trouble.is_some() => (Tone::Warn, "disk trouble"),
+        "online" => (Tone::Good, "online"),
+        "silent" => (Tone::Unknown, it.state.as_str()),
+        "down" | "sick" => (Tone::Bad, it.state.as_str()),
+        _ => (Tone::Warn, it.state.as_str()),
+    };
+    ui::badge(tone, state)
+}
+
+async fn page(viewer: Viewer, Path(id): Path<i32>) -> Result<Response, HttpError> {
+    let head = Page::new(Section::Overview, &format!("Broker {id}")).crumb("Overview", "/");
+    let head = head.summary(summary(&viewer.snapshot, id));
+    if viewer.is_refresh {
+        // Only the head is live.
+        return Ok(viewer.page(head, &html! {}));
+    }
+    let broker = cluster::describe_broker(&viewer.client.admin(), id).await?;
+    let (status, number) = (&broker.status, id.to_string());
+    let body = html! {
+        @if let Some(problem) = &broker.problem { (ui::notice(Tone::Warn, &ui::prose(problem))) }
+        @if status.draining == Some(true) {
+            (ui::notice(Tone::Plain, &html! { "This broker is draining; see " a href="/moves" { "Moves" } "." }))
+        }
+        (ui::stats(&[
+            ("Leaders", grouped(status.leaders)),
+            ("Replicas", grouped(status.replicas)),
+            ("Rack", status.rack.clone().unwrap_or_else(|| ui::number(None))),
+        ]))
+        @if !status.directories.is_empty() {
+            (ui::section("Log directories", &html! {}, &directories(status)))
+        }
+        (ui::section("Settings", &html! { "Those that differ from the default" }, &settings(&broker)))
+        (CommandLine::new("cluster broker", &number).flag("--all").markup(&viewer))
+    };
+    Ok(viewer.page(head, &body))
+}
+
+fn summary(snapshot: &Snapshot, id: i32) -> Markup {
+    html! {
+        @if let Some(it) = snapshot.brokers().find(|it| it.broker == id) {
+            (state(snapshot, it))
+            span.dim {
+                (ui::name(&it.address)) " · release " (ui::name(&it.version))
+                @if id == snapshot.figures.controller { " · controller" }
+            }
+        }
+    }
+}
+
+fn directories(status: &BrokerStatus) -> Markup {
+    html! {
+        div.scroll { table #directories {
+            thead { tr { th.grow { "Path" } th { "State" } th.num.wide { "Replicas" } th.num { "Disk" } } }
+            tbody { @for it in &status.directories {
+                @let state = if it.hangs { "hangs" } else { it.state.as_str() };
+                tr {
+                    td.grow.mono title=(it.path) { (ui::name(&it.path)) }
+                    td title=(it.reason) { (ui::badge(if state == "online" { Tone::Good } else { Tone::Bad }, state)) }
+                    td.num.wide { (grouped(it.replicas)) }
+                    td.num {
+                        (values::size(it.free_bytes)) " free "
+                        (ui::meter(it.total_bytes.saturating_sub(it.free_bytes), it.total_bytes, Tone::Plain))
+                    }
+                }
+            } }
+        } }
+    }
+}
+
+fn settings(broker: &BrokerDescription) -> Markup {
+    if let Some(error) = &broker.settings_error {
+        return ui::notice(
+            Tone::Unknown,
+            &ui::prose(&format!("The settings are not shown: {error}")),
+        );
+    }
+    let (defaults, changed): (Vec<_>, Vec<_>) =
+        broker.settings.iter().partition(|it| it.is_default());
+    html! {
+        div.stack {
+            (ui::settings_table("settings", changed.into_iter().map(row)))
+            details #defaults .panel {
+                summary { (values::count(defaults.len(), "setting")) " with the default value" }
+                (ui::settings_table("default-settings", defaults.iter().copied().map(row)))
+            }
+            p.dim {
+                (ui::prose("`thalweg cluster set` changes the settings of the cluster at once. All others change with a restart of the broker."))
+            }
+        }
+    }
+}
+
+fn row(setting: &ShownSetting) -> SettingRow<'_> {
+    SettingRow {
+        key: &setting.key,
+        value: setting.readable_value(),
+        source: &setting.source,
+        doc: &setting.doc,
+        is_changed: !setting.is_default(),
+    }
+}

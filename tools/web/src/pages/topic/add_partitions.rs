@@ -1,0 +1,101 @@
+//! The page `/topics/T/add-partitions`.
+
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use maud::html;
+use serde::Deserialize;
+use thalweg_operations::topics::{self, TopicChange};
+use thalweg_operations::values;
+
+use crate::error::HttpError;
+use crate::extract::{Form, Path};
+use crate::pages::command_line::CommandLine;
+use crate::pages::form;
+use crate::pages::ui::{self, Icon, Page, Section, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::get("/topics/{topic}/add-partitions", blank),
+        Route::post("/topics/{topic}/add-partitions", add),
+        Route::post("/topics/{topic}/add-partitions/command", command).changes_nothing(),
+    ]
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Growth {
+    /// The new number, including the existing partitions.
+    partitions: String,
+}
+
+async fn blank(viewer: Viewer, Path(topic): Path<String>) -> Result<Response, HttpError> {
+    Growth::default().page(&viewer, &topic, None).await
+}
+
+async fn command(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Form(growth): Form<Growth>,
+) -> Html<String> {
+    form::command_fragment(&viewer, &growth.command(&topic))
+}
+
+async fn add(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Form(growth): Form<Growth>,
+) -> Result<Response, HttpError> {
+    if let Err(error) = growth.apply(&viewer, &topic).await {
+        return growth.page(&viewer, &topic, Some(&error)).await;
+    }
+    viewer.resample().await;
+    Ok(Redirect::to(&format!("{}?tab=partitions", links::topic(&topic))).into_response())
+}
+
+impl Growth {
+    /// The form has shown the only warning already.
+    async fn apply(&self, viewer: &Viewer, topic: &str) -> Result<(), HttpError> {
+        let partitions = form::required("partitions", self.partitions.trim(), values::whole)?;
+        let change = TopicChange { partitions: Some(partitions), ..TopicChange::default() };
+        topics::alter(&viewer.client.admin(), topic, &change).await?;
+        Ok(())
+    }
+
+    fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
+        let count = Some(self.partitions.trim()).filter(|it| !it.is_empty()).unwrap_or("COUNT");
+        CommandLine::new("topic alter", topic).option("--partitions", count)
+    }
+
+    async fn page(
+        &self,
+        viewer: &Viewer,
+        topic: &str,
+        error: Option<&HttpError>,
+    ) -> Result<Response, HttpError> {
+        let count = viewer.client.admin().describe_topic_metadata(topic).await?.partitions.len();
+        let href = links::topic(topic);
+        let action = format!("{href}/add-partitions");
+        let body = html! {
+            form #partitions-form .form method="post" action=(action) data-command={ (action) "/command" } {
+                (form::error(error))
+                label.field {
+                    span { "New number of partitions" }
+                    input #partitions-count name="partitions" type="number" min=(count + 1)
+                        value=(self.partitions) required autofocus;
+                    small { "The topic has " (values::count(count, "partition")) ". Partitions cannot be removed." }
+                }
+                (ui::notice(Tone::Warn, &ui::prose(&topics::moved_keys_note(topic))))
+                div.buttons {
+                    button #partitions-submit .primary disabled[!viewer.may_change] {
+                        (ui::icon(Icon::Plus)) "Add the partitions"
+                    }
+                    a.button.quiet href={ (href) "?tab=partitions" } { "Cancel" }
+                }
+                (self.command(topic).markup(viewer))
+            }
+        };
+        let head = Page::new(Section::Topics, "Add partitions").crumb("Topics", "/topics");
+        Ok(form::with_status(viewer.page(head.crumb(topic, &href), &body), error))
+    }
+}

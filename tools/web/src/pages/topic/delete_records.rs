@@ -1,0 +1,186 @@
+//! The page `/topics/T/delete-records`: a GET previews a deletion, and a POST makes it.
+//!
+//! The form carries the previewed offsets themselves, so records that arrive meanwhile stay.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_client::Offset;
+use thalweg_operations::cluster::FullDisks;
+use thalweg_operations::topics::{self, DeletionPreview};
+use thalweg_operations::{Warned, values};
+
+use crate::error::HttpError;
+use crate::extract::{Form, Path, Query};
+use crate::pages::command_line::CommandLine;
+use crate::pages::form::{self, Confirmation};
+use crate::pages::ui::{self, Page, Section, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::get("/topics/{topic}/delete-records", preview),
+        Route::post("/topics/{topic}/delete-records", delete),
+    ]
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Wanted {
+    before: String,
+    partition: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Confirmed {
+    /// Words of the form `partition:offset`.
+    starts: String,
+    confirm: String,
+}
+
+async fn preview(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Query(wanted): Query<Wanted>,
+) -> Response {
+    let preview = wanted.preview(&viewer, &topic).await;
+    let body = html! {
+        (wanted.form(&topic))
+        (form::error(preview.as_ref().err()))
+        @if let Ok(Some(preview)) = &preview {
+            (ui::section("Preview", &html! {}, &html! {
+                div.stack {
+                    (confirmation(&viewer, &topic, preview))
+                    (table(preview))
+                    (wanted.command(&topic).markup(&viewer))
+                }
+            }))
+        }
+    };
+    form::with_status(viewer.page(head(&topic), &body), preview.as_ref().err())
+}
+
+async fn delete(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Form(confirmed): Form<Confirmed>,
+) -> Result<Response, HttpError> {
+    Confirmation::typed(&confirmed.confirm).check("topic", &topic)?;
+    let plan = form::required("starts", &confirmed.starts, parse_starts)?;
+    let admin = viewer.client.admin();
+    let full_disks = FullDisks::of_topic(&admin, &topic).await;
+    let starts = topics::delete_records(&admin, &topic, plan).await?;
+    let result =
+        format!("The records are deleted in {}.", values::count(starts.len(), "partition"));
+    let warnings = topics::space_warnings(&admin, full_disks, &starts).await;
+    viewer.resample().await;
+    let body = html! {
+        div.stack {
+            (form::report(Some(&Ok(Warned { result, warnings }))))
+            div.buttons {
+                a.button.primary href={ (links::topic(&topic)) "?tab=partitions" } { "Show the partitions" }
+            }
+        }
+    };
+    Ok(viewer.page(head(&topic), &body))
+}
+
+fn head(topic: &str) -> Page {
+    let page = Page::new(Section::Topics, "Delete records").crumb("Topics", "/topics");
+    page.crumb(topic, &links::topic(topic))
+}
+
+impl Wanted {
+    /// `None` until the user has chosen an offset.
+    async fn preview(
+        &self,
+        viewer: &Viewer,
+        topic: &str,
+    ) -> Result<Option<DeletionPreview>, HttpError> {
+        let Some(before) = form::optional("offset", &self.before, topics::before)? else {
+            return Ok(None);
+        };
+        let (admin, partition) = (viewer.client.admin(), form::partition(&self.partition)?);
+        let plan = topics::plan_deletion(&admin, topic, partition, before).await?;
+        Ok(Some(DeletionPreview::of(&admin, topic, &plan).await?))
+    }
+
+    fn form(&self, topic: &str) -> Markup {
+        html! {
+            form #deletion-form .form action={ (links::topic(topic)) "/delete-records" } {
+                div.fields {
+                    label.field {
+                        span { "Delete before the offset" }
+                        input #deletion-before name="before" value=(self.before) required
+                            autofocus[self.before.is_empty()] autocomplete="off";
+                        small { "The first offset to keep (4711), or end for all records" }
+                    }
+                    label.field {
+                        span { "Partition" }
+                        input #deletion-partition name="partition" value=(self.partition) placeholder="all";
+                        small { "Each partition has its own offsets" }
+                    }
+                }
+                div.buttons { button #deletion-preview .primary[self.before.is_empty()] { "Preview" } }
+            }
+        }
+    }
+
+    fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
+        CommandLine::new("topic delete-records", topic)
+            .option("--before", self.before.trim())
+            .option("--partition", self.partition.trim())
+    }
+}
+
+fn confirmation(viewer: &Viewer, topic: &str, preview: &DeletionPreview) -> Markup {
+    if preview.records.is_zero() {
+        return ui::notice(Tone::Plain, &html! { "There is no record before this offset." });
+    }
+    let starts =
+        preview.plan().into_iter().map(|(partition, start)| format!("{partition}:{start}"));
+    let effect = html! {
+        div #losses {
+            (ui::notice(Tone::Warn, &html! {
+                "This deletes " b { (preview.records) } ", also for groups that have not read them. It cannot be undone."
+            }))
+        }
+        input type="hidden" name="starts" value=(starts.collect::<Vec<_>>().join(" "));
+    };
+    if !viewer.may_change {
+        return html! { (effect) p.dim { "This console changes nothing. Use the command." } };
+    }
+    let action = format!("{}/delete-records", links::topic(topic));
+    Confirmation::form_with_button(&action, "Delete the records", topic, &effect)
+}
+
+fn parse_starts(text: &str) -> Result<Vec<(i32, Offset)>, &'static str> {
+    let start = |word: &str| {
+        let (partition, offset) = word.split_once(':')?;
+        let offset = offset.parse().ok().filter(|offset: &i64| *offset >= 0)?;
+        Some((partition.parse().ok()?, Offset::new(offset)))
+    };
+    let starts: Option<Vec<_>> = text.split(' ').map(start).collect();
+    starts.ok_or("expected partitions with offsets, such as 0:4711; preview the deletion again")
+}
+
+fn table(preview: &DeletionPreview) -> Markup {
+    let offsets = |start: Offset, end: Offset| match end.since(start) {
+        ..=0 => "none".to_owned(),
+        _ => format!("{} to {}", values::grouped(start.get()), values::grouped(end.get() - 1)),
+    };
+    html! {
+        div.scroll { table #deletion-plan {
+            thead { tr { th.num { "Partition" } th { "Deleted offsets" } th.grow { "Kept offsets" } } }
+            tbody { @for it in &preview.ranges {
+                tr {
+                    td.num { (it.partition) }
+                    td { (offsets(it.log_start, it.new_start)) }
+                    td.grow { (offsets(it.new_start, it.high_watermark)) }
+                }
+            } }
+        } }
+    }
+}
