@@ -9,6 +9,7 @@ use serde::Deserialize;
 use thalweg_operations::monitor::{Diagnosed, Group, Metric, Status};
 use thalweg_operations::values::{count, grouped};
 
+use super::command_line::CommandLine;
 use super::ui::{self, Listing, Page, Paging, Section, Tone, links};
 use super::viewer::Viewer;
 use super::{form, group};
@@ -95,7 +96,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
             } @else if status.is_some() {
                 (ui::empty("No such group has this status", &html! {}))
             } @else if query.q.is_empty() {
-                (no_groups())
+                (no_groups(&viewer))
             } @else {
                 (ui::empty("No group has such a name", &html! {}))
             }
@@ -121,10 +122,10 @@ fn statuses(selected: Option<Status>) -> Markup {
     }
 }
 
-pub(super) fn no_groups() -> Markup {
+pub(super) fn no_groups(viewer: &Viewer) -> Markup {
     let hint = html! {
         p { "A group appears when its first consumer starts:" }
-        (ui::command(&["consume", "orders", "--group", "billing"]))
+        (CommandLine::new("consume", "orders").option("--group", "billing").markup(viewer))
     };
     ui::empty("There are no groups yet", &hint)
 }

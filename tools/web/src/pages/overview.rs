@@ -166,7 +166,7 @@ fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
 
 fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
     if groups.is_empty() {
-        return groups::no_groups();
+        return groups::no_groups(viewer);
     }
     html! {
         div.scroll { table #groups {

@@ -1,7 +1,6 @@
 //! Small components.
 
 use maud::{Markup, html};
-use thalweg_operations::values::shell_word;
 
 use super::icon::{Icon, icon};
 use super::text::name;
@@ -81,12 +80,6 @@ pub(crate) fn stats(items: &[(&str, String)]) -> Markup {
 /// Stands in for a list without rows, and says how it gets some.
 pub(crate) fn empty(title: &str, hint: &Markup) -> Markup {
     html! { div.empty { h3 { (name(title)) } div { (hint) } } }
-}
-
-/// The command `thalweg` with these arguments, ready to copy.
-pub(crate) fn command(words: &[&str]) -> Markup {
-    let words: Vec<String> = words.iter().copied().map(shell_word).collect();
-    command_line(&format!("thalweg {}", words.join(" ")))
 }
 
 /// A line for a shell, which is quoted already.
