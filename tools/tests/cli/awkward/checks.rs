@@ -1,8 +1,10 @@
 //! Holds every reader against the model, in the original cluster and in a restored backup.
 
+use serde_json::{Value, json};
+
 use super::model::{Days, Omission, State, Topic};
 use super::readers::{READERS, Reach, Read};
-use super::site::Site;
+use super::site::{GROUP, Site};
 
 const RANGES: [Days; 4] = [
     Days { from: None, until: None },
@@ -18,7 +20,9 @@ fn every_reader_tells_the_truth() {
     let mut complaints = Vec::new();
     for (name, site) in [("original", &original), ("restored", &original.restored())] {
         for topic in &site.topics {
-            let found = [compare_readers(site, topic), compare_keys(site, topic)].concat();
+            let found =
+                [compare_readers(site, topic), compare_keys(site, topic), compare_lag(site, topic)]
+                    .concat();
             complaints.extend(found.iter().map(|it| format!("{name} {}: {it}", topic.name)));
         }
     }
@@ -90,5 +94,41 @@ fn compare_keys(site: &Site, topic: &Topic) -> Vec<String> {
             }
         }
     }
+    complaints
+}
+
+/// The lag of a group at offset 0 covers its unread records. Once the group has read them, only held records are left.
+fn compare_lag(site: &Site, topic: &Topic) -> Vec<String> {
+    let position = || {
+        let described = site.run(&format!("group describe {GROUP} --output json")).good().json();
+        let mut partitions = described["partitions"].as_array().unwrap().iter();
+        partitions.find(|partition| partition["topic"] == topic.name).unwrap().clone()
+    };
+    let (readable, is_held) = (topic.expected(Days::default()).0, topic.has(State::Open));
+    let mut complaints = Vec::new();
+    let mut expect = |position: &Value, field: &str, expected: Value| {
+        complaints.extend(
+            (position[field] != expected)
+                .then(|| format!("expected the {field} {expected}: {position}")),
+        );
+    };
+    let (before, deleted) = (position(), topic.offsets_of(State::Deleted).len());
+    expect(&before, "deleted_records", json!(deleted));
+    expect(&before, "is_held", json!(false));
+    if !topic.has(State::Marker) {
+        expect(&before, "lag_records", json!(topic.entries.len() - deleted));
+    }
+    if topic.has(State::Damaged) {
+        return complaints;
+    }
+    let read = site.run(&format!("consume {} --group {GROUP} --format %o", topic.name)).good();
+    let offsets: Vec<i64> = read.stdout.lines().map(|it| it.parse().unwrap()).collect();
+    let member = json!({ "offsets": offsets, "names_transaction": read.stderr.contains("open transaction") });
+    expect(&member, "offsets", json!(readable));
+    expect(&member, "names_transaction", json!(is_held));
+    let after = position();
+    expect(&after, "lag_records", json!(if is_held { 2 } else { 0 }));
+    expect(&after, "is_held", json!(is_held));
+    expect(&after, "transactional_id", json!(is_held.then_some("import")));
     complaints
 }
