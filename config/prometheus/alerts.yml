@@ -343,7 +343,7 @@ groups:
           description: '{{ $value | humanize }} came in 15 minutes.'
 
       - alert: ThalwegGroupMissedRecords
-        # A single offset is usually the marker of the last transaction that the group has read.
+        # The metric leaves out a single offset of a partition, which is usually the marker of a transaction.
         expr: 'thalweg_group_deleted_unread_records > 1'
         for: 1m
         labels:

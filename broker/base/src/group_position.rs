@@ -36,6 +36,11 @@ impl GroupPosition {
         if self.committed == Offset::NONE { 0 } else { self.log_start.since(self.committed).max(0) }
     }
 
+    /// The same without a single offset. A group that has read a whole transaction stands at its marker.
+    pub fn likely_deleted_records(&self) -> i64 {
+        Some(self.deleted_records()).filter(|count| *count > 1).unwrap_or(0)
+    }
+
     /// Whether the log has never reached the committed offset, or has lost its end since the commit.
     pub fn is_beyond_end(&self) -> bool {
         self.high_watermark != Offset::NONE && self.committed > self.high_watermark
@@ -95,6 +100,11 @@ mod tests {
         ] {
             assert_eq!(findings(at(committed)), expected, "{committed}");
         }
+    }
+
+    #[test]
+    fn single_deleted_offset_is_likely_a_marker() {
+        assert_eq!([98, 99].map(|committed| at(committed).likely_deleted_records()), [2, 0]);
     }
 
     #[test]

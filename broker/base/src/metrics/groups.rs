@@ -101,7 +101,7 @@ impl GroupMetrics {
         let sum = |value: fn(&GroupPosition) -> i64| {
             amount(group.positions.iter().map(|it| value(it).unsigned_abs()).sum())
         };
-        self.deleted.set(sum(GroupPosition::deleted_records));
+        self.deleted.set(sum(GroupPosition::likely_deleted_records));
         self.beyond_end.set(sum(|it| it.is_beyond_end().into()));
         self.held.set(sum(|it| if it.is_held() { it.lag_records } else { 0 }));
         self.rebalances.increment(increase(self.last.0, group.rebalances));

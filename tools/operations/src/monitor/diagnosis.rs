@@ -161,16 +161,20 @@ fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String
     let name = culprit.map(Followed::name).unwrap_or_default();
     match status {
         Status::NoOffsets => "The group has not read anything yet".to_owned(),
-        Status::RecordsDeleted => match group.deleted_records() {
-            // A group that has read everything stands at the marker of the last transaction.
-            1 => "1 record or transaction marker was deleted before the group read it".to_owned(),
-            count => {
-                format!(
-                    "{} records were deleted before the group read them",
+        Status::RecordsDeleted => {
+            // A group that has read everything stands at the marker of the last transaction in each partition.
+            let may_be_markers = culprit.is_some_and(|worst| worst.findings.deleted_records == 1);
+            let records = if may_be_markers { "records or transaction markers" } else { "records" };
+            match group.deleted_records() {
+                1 => {
+                    "1 record or transaction marker was deleted before the group read it".to_owned()
+                }
+                count => format!(
+                    "{} {records} were deleted before the group read them",
                     values::grouped(count)
-                )
+                ),
             }
-        },
+        }
         Status::BeyondEnd => format!("The group's offset in {name} is beyond the end of the log"),
         Status::NoLeader => format!("Partition {name} has no leader that answers"),
         Status::CaughtUp => "The group has read every record".to_owned(),
