@@ -106,7 +106,7 @@ impl ConsumerBuilder {
     fn add(&mut self, topic: &str, partition: Option<PartitionIndex>, start: StartAt) {
         match TopicName::new(topic) {
             Ok(topic) => {
-                self.options.assigned.push(Assigned { topic, partition, start, offsets: None })
+                self.options.assigned.push(Assigned { topic, partition, start, offsets: None });
             }
             Err(error) => self.mistaken(error.into()),
         }

@@ -50,7 +50,8 @@ pub struct PartitionRange {
 
 impl PartitionRange {
     /// The requested offsets that were deleted. For a start at a time, these are all deleted
-    /// offsets, because their times are unknown. [`StartAt::Earliest`] requests none of them.
+    /// offsets, because their times are unknown. [`StartAt::Earliest`] requests them
+    /// only if the range ends before the log start.
     pub fn deleted(&self) -> Option<Range<Offset>> {
         not_empty(self.requested.start..self.requested.end.min(self.log.start))
     }
@@ -75,7 +76,7 @@ impl PartitionRange {
     /// Accounts for records that were deleted after the range was resolved.
     pub(crate) fn raise_log_start(&mut self, log_start: Offset) {
         self.log.start = self.log.start.max(log_start);
-        if self.origin == StartAt::Earliest {
+        if self.origin == StartAt::Earliest && self.log.start < self.requested.end {
             self.requested.start = self.log.start;
         }
     }
@@ -108,6 +109,10 @@ impl PartitionRange {
         let (first, end) = (first.filter(is_found), end.filter(is_found));
         self.start_timestamp = first.map(|record| record.timestamp);
         let start = match self.origin {
+            // A range that ends before the log start can only mean deleted records.
+            StartAt::Earliest if matches!(until, StartAt::Offset(end) if end <= self.log.start) => {
+                Offset::ZERO
+            }
             StartAt::Earliest => self.log.start,
             // One offset stands for all partitions, which may end before it.
             StartAt::Offset(offset) => offset.clamp(Offset::ZERO, self.log.end),

@@ -179,7 +179,9 @@ impl SearchBuilder {
             ranges: Mutex::default(),
         };
         // After a failure each partition resolves its own range, so only unavailable partitions fail.
-        drop(timeout(RESOLVE_MAX, query.resolve(&positions)).await);
+        let led: Vec<_> =
+            positions.iter().copied().filter(|it| query.leader(it.0).is_some()).collect();
+        drop(timeout(RESOLVE_MAX, query.resolve(&led)).await);
         Ok(Search::new(query, Plan::new(positions, preferred, limits)))
     }
 

@@ -33,6 +33,7 @@ fn each_requested_offset_is_read_or_accounted_for() {
         (StartAt::Earliest, StartAt::Latest, 0, (None, 10..17, Some(17..20))),
         (at(4), at(15), 0, (Some(4..10), 10..15, None)),
         (at(4), at(6), 0, (Some(4..6), 10..10, None)),
+        (StartAt::Earliest, at(6), 0, (Some(0..6), 10..10, None)),
         (at(18), at(19), 0, (None, 18..18, Some(18..19))),
         (at(99), StartAt::Latest, 0, (None, 20..20, None)),
         (TIME, StartAt::Latest, 12, (None, 12..17, Some(17..20))),

@@ -3,18 +3,10 @@
 //! Brokers know no schemas. They test all other keys and values, and send those in a registry's framing here.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use serde_json::Value;
-use thalweg_client::{Client, FoundRecord, RecordFilter};
-use thalweg_schemas::{DecodeError, Decoded, Decoder, schema_id};
-use tokio::time::timeout;
-
-use super::request::FindRequest;
-
-/// The size and the time of the sample that shows whether a topic's keys have a schema.
-const SAMPLE_RECORDS: u64 = 16;
-const SAMPLE_TIME_MAX: Duration = Duration::from_secs(5);
+use thalweg_client::{FoundRecord, RecordFilter};
+use thalweg_schemas::{DecodeError, Decoded, Decoder};
 
 /// The records that might be hits, but could not be decoded.
 #[derive(Clone, Debug, Default)]
@@ -108,22 +100,6 @@ fn matches_key(filter: &RecordFilter, json: &str) -> bool {
             other => matches(&other.to_string()),
         }
         || (filter.key_part.is_none() && parsed.is_object() && typed == Some(parsed))
-}
-
-/// Whether the newest keys of the range seem to have a schema; `None` if the sample has failed. The key index knows only
-/// stored bytes, so it would rule out such keys unseen.
-pub(super) async fn has_framed_keys(client: &Client, request: &FindRequest) -> Option<bool> {
-    let sample = async {
-        let search = request.search(client, RecordFilter::new()).hits_max(SAMPLE_RECORDS);
-        let mut search = search.start().await.ok()?;
-        while let Some(page) = search.next().await {
-            if page.ok()?.hits.iter().any(|hit| hit.key.as_deref().and_then(schema_id).is_some()) {
-                return Some(true);
-            }
-        }
-        Some(false)
-    };
-    timeout(SAMPLE_TIME_MAX, sample).await.ok().flatten()
 }
 
 #[cfg(test)]

@@ -46,21 +46,27 @@ impl FieldTest {
         }
     }
 
-    /// The likely mistake, if a search with this condition has found nothing.
-    pub(super) fn hint(&self) -> Option<String> {
-        let FieldComparison { path, value, .. } = &self.comparison;
+    /// Says how the condition was read, with the likely mistake, for a search that has found nothing.
+    pub(super) fn hint(&self) -> String {
+        let FieldComparison { path, operator, value, .. } = &self.comparison;
         let lower = value.to_lowercase();
         let advice = if ["&&", "||", " and ", " or "].iter().any(|word| lower.contains(word)) {
             "a condition has one field; repeat the condition to require several fields"
+        } else if value.starts_with(['<', '>']) || path.ends_with(['~', ':']) {
+            "the operators are = != < <= > >="
         } else if value.contains(['*', '%']) || value.starts_with(['~', '{', '[']) {
             "a field is compared as a whole, without patterns; search for a text to find a part"
-        } else if path.contains(['/', '(', '|']) {
-            "a path has dots between its names, and no functions: customer.id"
+        } else if is_order(*operator) && !is_number(value) {
+            "that is no number, so only strings were compared"
         } else {
-            return None;
+            "a path begins at the top of the value, and has dots between its names: customer.id"
         };
-        Some(format!("the field {path:?} was compared with {value:?}: {advice}"))
+        format!("the field {path:?} was compared with {value:?}; {advice}")
     }
+}
+
+const fn is_order(operator: Operator) -> bool {
+    !matches!(operator, Operator::Equal | Operator::NotEqual)
 }
 
 impl FromStr for FieldTest {
@@ -94,11 +100,21 @@ fn split(text: &str) -> Option<(&str, Operator, &str)> {
     })
 }
 
-/// Refuses a number that would be ordered as a text, and so would match no number.
+/// Refuses a second condition, and a number that would be ordered as a text and so would match no number.
 fn check_unquoted(operator: Operator, value: &str) -> Result<&str, String> {
-    let is_order = !matches!(operator, Operator::Equal | Operator::NotEqual);
-    let is_numeric = value.chars().all(|it| it.is_ascii_digit() || "+.,_ ".contains(it));
-    if is_order && is_numeric && !is_number(value) {
+    if !is_order(operator) || is_number(value) {
+        return Ok(value);
+    }
+    if value.contains(['<', '>', '&', '|', ';']) {
+        return Err(
+            "a condition has one comparison; repeat the condition, as in total>1 and total<5"
+                .to_owned(),
+        );
+    }
+    let digits = value.trim_matches(|it: char| !it.is_ascii_digit());
+    let is_numeric = digits.chars().all(|it| it.is_ascii_digit() || ".,_ ".contains(it));
+    // A letter in front makes a name, such as A7.
+    if is_numeric && !value.starts_with(char::is_alphabetic) {
         return Err(format!(
             "{value:?} is no number; write a number such as 1000 or 0.5, or put a text in quotes"
         ));
@@ -165,12 +181,23 @@ mod tests {
             ("items[?(@.sku=='A')]", "not supported"),
             ("total>1,000", "such as 1000"),
             ("total>", "such as 1000"),
+            ("total>-1,5", "such as 1000"),
+            ("total>$100", "such as 1000"),
+            ("total>100EUR", "such as 1000"),
+            ("1<total<5", "one comparison"),
         ] {
             let error = condition.parse::<FieldTest>().unwrap_err();
             assert!(error.contains(advice), "{condition}: {error}");
         }
-        for condition in ["id=7 AND state=paid", "state=pa*", "/items/0/sku=A"] {
-            assert!(condition.parse::<FieldTest>().unwrap().hint().is_some(), "{condition}");
+        for (condition, advice) in [
+            ("id=7 AND state=paid", "repeat the condition"),
+            ("state=pa*", "without patterns"),
+            ("total=>100", "the operators are"),
+            ("total>2024-01-01", "only strings"),
+            ("value.id=7", "the top of the value"),
+        ] {
+            let hint = condition.parse::<FieldTest>().unwrap().hint();
+            assert!(hint.contains(advice), "{condition}: {hint}");
         }
     }
 }

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, Shared};
 use thalweg_client::{
     Admin, Client, ConfigError, ConsumedRecord, FoundRecord, LeaderEpoch, Search, SearchPage,
     StartAt, TopicName,
 };
+use tokio::task::JoinSet;
 
-use super::decoding::{DecodingFilter, Undecoded, has_framed_keys};
+use super::decoding::{DecodingFilter, Undecoded};
 use super::groups::{GroupOffsets, GroupPosition};
 use super::report::{Progress, Summary, UndecodedValues};
 use super::request::FindRequest;
+use super::sample::has_framed_keys;
 use crate::{Failure, values};
 
 /// The reason why records with a schema were not compared.
@@ -41,19 +41,9 @@ pub struct Finder {
     /// Hits that wait for their groups. The cursor has passed them already.
     held: Vec<Hit>,
     request: FindRequest,
-    /// For a search by key without a registry. It runs only if the search ends without a hit.
-    sample: Option<Sample>,
+    /// The sample of keys that runs beside a search by key without a registry.
+    sample: JoinSet<Option<bool>>,
     has_framed_keys: bool,
-}
-
-/// The future of [`has_framed_keys`], kept so that a cancelled step does not begin it again.
-#[derive(Debug)]
-struct Sample(Shared<BoxFuture<'static, Option<bool>>>);
-
-impl Sample {
-    fn new(client: Client, request: FindRequest) -> Self {
-        Self(async move { has_framed_keys(&client, &request).await }.boxed().shared())
-    }
 }
 
 impl Finder {
@@ -65,7 +55,7 @@ impl Finder {
         let search = match decoding.clone() {
             Some(decoding) => {
                 if let Some(text) = request.key_text()
-                    && has_framed_keys(client, request).await != Some(false)
+                    && has_framed_keys(client.clone(), request.clone()).await != Some(false)
                 {
                     // Scan instead of using the index. The refinement compares the whole key.
                     filter.key = None;
@@ -76,7 +66,10 @@ impl Finder {
             }
             None => request.search(client, filter),
         };
-        let needs_sample = decoding.is_none() && request.key_text().is_some();
+        let mut sample = JoinSet::new();
+        if decoding.is_none() && request.key_text().is_some() {
+            sample.spawn(has_framed_keys(client.clone(), request.clone()));
+        }
         Ok(Self {
             topic,
             search: search.start().await?,
@@ -85,7 +78,7 @@ impl Finder {
             groups: None,
             held: Vec::new(),
             request: request.clone(),
-            sample: needs_sample.then(|| Sample::new(client.clone(), request.clone())),
+            sample,
             has_framed_keys: false,
         })
     }
@@ -105,12 +98,13 @@ impl Finder {
         Ok(Some(self.take_held()))
     }
 
+    /// A search that has stopped early or failed must not wait for the sample, which may fail in the same way.
     async fn finish_sample(&mut self) {
-        let progress = self.search.progress();
-        if let (Some(sample), 0, 0) = (&mut self.sample, progress.hits, progress.undecoded) {
-            self.has_framed_keys = (&mut sample.0).await == Some(true);
+        if self.search.cursor().is_none()
+            && let Some(Ok(Some(true))) = self.sample.join_next().await
+        {
+            self.has_framed_keys = true;
         }
-        self.sample = None;
     }
 
     /// The hits that a cancelled [`Self::next`] has left. A search that is given up must return them before its summary.
@@ -165,6 +159,9 @@ impl Finder {
             self.request.from != StartAt::Earliest || self.request.until != StartAt::Latest;
         if is_bounded && self.search.is_complete() && self.search.progress().offsets_searched == 0 {
             hints.push("the range is empty; a bare number is an offset, and a time is written as 2018-02-01 or @1517443200000".to_owned());
+        }
+        if matches!(self.request.until, StartAt::Time(_) | StartAt::Ago(_)) {
+            hints.push("each partition was searched up to its first record of the end time or later; if timestamps are out of order, search without an end".to_owned());
         }
         if let (StartAt::Earliest, deleted @ 1..) =
             (self.request.from, self.search.deleted_offsets())

@@ -9,6 +9,7 @@ mod finder;
 mod groups;
 mod report;
 mod request;
+mod sample;
 
 pub use field::FieldTest;
 pub use finder::{Finder, Hit};

@@ -104,7 +104,7 @@ impl FindRequest {
 
     /// The likely mistakes, if this search finds nothing.
     pub(super) fn hints(&self) -> Vec<String> {
-        let mut hints: Vec<_> = self.fields.iter().filter_map(FieldTest::hint).collect();
+        let mut hints: Vec<_> = self.fields.iter().map(FieldTest::hint).collect();
         let key = self.key_text().unwrap_or_default();
         if let Ok(number) = key.parse::<i64>() {
             let mut forms = STANDARD.encode(number.to_be_bytes());

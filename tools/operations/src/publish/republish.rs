@@ -38,8 +38,8 @@ pub async fn republish(
     let places: BTreeSet<Place> = places.iter().copied().collect();
     if !(1..=RECORDS_MAX).contains(&places.len()) {
         return Err(Failure::usage(format!(
-            "{} records are chosen; choose 1 to {RECORDS_MAX}, or copy any number of hits with \
-             `thalweg find SOURCE … --format json | thalweg produce TARGET --format json`",
+            "{} records are chosen; choose 1 to {RECORDS_MAX}, or copy more hits, oldest first, with \
+             `thalweg find SOURCE … --count N --format json | tac | thalweg produce TARGET --format json --keep-partitions`",
             values::grouped(places.len())
         )));
     }

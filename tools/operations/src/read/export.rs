@@ -83,10 +83,14 @@ fn text(bytes: Option<&[u8]>) -> Cow<'_, str> {
 
 fn guarded(cell: &str) -> Cow<'_, str> {
     let needs_guard = if is_number(cell) {
-        let has_leading_zero = matches!(cell.as_bytes(), [b'0', b'0'..=b'9', ..]);
-        let is_long_integer =
-            !cell.contains('.') && cell.trim_start_matches('-').len() > EXACT_DIGITS_MAX;
-        has_leading_zero || is_long_integer
+        let digits = cell.trim_start_matches('-');
+        let has_leading_zero = matches!(digits.as_bytes(), [b'0', b'0'..=b'9', ..]);
+        // Only the integer part counts: the last digits of a float mean nothing.
+        let has_long_integer =
+            digits.split('.').next().is_some_and(|it| it.len() > EXACT_DIGITS_MAX);
+        // A code such as 12E3 would become 12000.
+        let is_code = cell.contains(['e', 'E']) && !digits.contains(['.', '-', '+']);
+        has_leading_zero || has_long_integer || is_code
     } else {
         cell.starts_with(['\t', '\r']) || cell.trim_start().starts_with(['=', '+', '-', '@'])
     };
@@ -99,8 +103,19 @@ mod tests {
 
     #[test]
     fn cells_stay_text_in_a_spreadsheet() {
-        for cell in ["=1+1", " =A1", "+49 30", "-2+3", "@SUM(A1)", "\tx", "007", "9007199254740993"]
-        {
+        for cell in [
+            "=1+1",
+            " =A1",
+            "+49 30",
+            "-2+3",
+            "@SUM(A1)",
+            "\tx",
+            "007",
+            "-007",
+            "12E3",
+            "1234567890123456.78",
+            "9007199254740993",
+        ] {
             assert_eq!(guarded(cell), format!("'{cell}"));
         }
         for cell in ["", "-5.17", "0.5", "0", "a=b", "Müller"] {

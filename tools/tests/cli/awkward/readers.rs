@@ -43,7 +43,7 @@ pub enum Reach {
 
 pub type Read = fn(&Site, &Topic, Days) -> Seen;
 
-pub const READERS: [(&str, Reach, Read); 13] = [
+pub const READERS: [(&str, Reach, Read); 14] = [
     ("the Rust consumer", Reach::UntilDamage, rust_consumer),
     ("the Rust search", Reach::All, rust_search),
     ("Kafka's fetch", Reach::WholeUntilDamage, kafka_fetch),
@@ -61,6 +61,7 @@ pub const READERS: [(&str, Reach, Read); 13] = [
         command(site, "find", topic, days, &format!("--field $.city=={CITY}"))
     }),
     ("an HTTP read", Reach::UntilDamage, http_read),
+    ("a stream of events", Reach::UntilDamage, http_events),
     ("an HTTP search", Reach::All, |site, topic, days| http_search(site, topic, days, "no_groups")),
     ("a download of hits", Reach::All, |site, topic, days| {
         http_search(site, topic, days, "download=jsonl")
@@ -226,6 +227,13 @@ fn command(site: &Site, name: &str, topic: &Topic, days: Days, options: &str) ->
 fn http_read(site: &Site, topic: &Topic, days: Days) -> Seen {
     let reply = site.http().get(&format!("/v1/topics/{}/records?{}", topic.name, query(days)));
     Seen::of_json(reply.json_lines(), reply.header("thalweg-left-out").unwrap_or_default())
+}
+
+fn http_events(site: &Site, topic: &Topic, days: Days) -> Seen {
+    let path = format!("/v1/topics/{}/records?{}", topic.name, query(days));
+    let mut stream = site.http().header("accept", "text/event-stream").open("GET", &path, b"");
+    let events = std::iter::from_fn(|| stream.event()).filter(|event| !event.data.is_empty());
+    Seen::of_json(events.map(|event| serde_json::from_str(&event.data).unwrap()).collect(), "")
 }
 
 fn http_search(site: &Site, topic: &Topic, days: Days, parameter: &str) -> Seen {

@@ -127,7 +127,7 @@ impl Site {
                         .await;
                     }
                     State::Committed | State::Aborted | State::Open => {
-                        transact(&client, topic, entry).await
+                        transact(&client, topic, entry).await;
                     }
                     _ => {
                         let receipt = plain.send(record(topic, entry)).await.unwrap();

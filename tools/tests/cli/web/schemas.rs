@@ -233,3 +233,33 @@ fn shown_commands_name_the_registry() {
     let page = Http::of(&setup.broker).get("/topics/orders/0/0").good().text();
     assert!(page.contains(&format!("--schema-registry {}", setup.registry.url())), "{page}");
 }
+
+#[test]
+fn key_index_hides_no_old_key_with_a_schema() {
+    let (folder, registry) = (tempfile::tempdir().unwrap(), Registry::start());
+    registry.add(2, "AVRO", r#""string""#);
+    let broker = Broker::start_set(
+        &folder.path().join("data"),
+        &["storage.key_index_interval_ms=20ms"],
+        &[],
+    );
+    let setup = Setup { _folder: folder, broker, registry };
+    setup
+        .plain("topic create orders -p 1 -c segment.bytes=150000 -c max.message.bytes=100000")
+        .good();
+    let old = json!({"key": STANDARD.encode(framed(2, &avro_bytes("order-17"))), "value": "", "encoding": "base64"});
+    setup
+        .broker
+        .run_with(&["produce", "orders", "--format", "json"], old.to_string().as_bytes())
+        .good();
+    let plain: Vec<_> = (0..1_000).map(|key| format!("{key}:{}", "x".repeat(500))).collect();
+    let produce = ["produce", "orders", "--key-separator", ":", "--batch-bytes", "16KiB"];
+    setup.broker.run_with(&produce, plain.join("\n").as_bytes()).good();
+    let search = "find orders --key order-17 --no-groups --output json";
+    let end = thalweg_harness::until_blocking("the index spares reads", || {
+        let end = result(setup.plain(search).good().json_lines()).1;
+        (end["read_bytes"].as_u64() < Some(400_000)).then_some(end)
+    });
+    assert_eq!(end["complete"], false, "{end}");
+    assert_eq!(result(setup.decoding(search).good().json_lines()).0, [0]);
+}

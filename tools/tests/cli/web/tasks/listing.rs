@@ -50,10 +50,10 @@ fn pages_show_each_record_of_a_range_once() {
     let (_folder, broker, http) = started();
     publish_orders(&broker);
     let (from, until) = (format!("from=@{}", START_MS + 7), format!("until=@{}", START_MS + 160));
-    assert_eq!(follow_pages(&http, ""), Vec::from_iter((0..170).rev()));
-    assert_eq!(follow_pages(&http, &until), Vec::from_iter((0..160).rev()));
-    assert_eq!(follow_pages(&http, "from=beginning"), Vec::from_iter(0..170));
-    assert_eq!(follow_pages(&http, &format!("{from}&{until}")), Vec::from_iter(7..160));
+    assert_eq!(follow_pages(&http, ""), (0..170).rev().collect::<Vec<_>>());
+    assert_eq!(follow_pages(&http, &until), (0..160).rev().collect::<Vec<_>>());
+    assert_eq!(follow_pages(&http, "from=beginning"), (0..170).collect::<Vec<_>>());
+    assert_eq!(follow_pages(&http, &format!("{from}&{until}")), (7..160).collect::<Vec<_>>());
 
     let page = http.get(&format!("/topics/orders?{from}&{until}")).good().text();
     assert_eq!(run_shown(&broker, &page).good().stdout.lines().count(), 153);
@@ -94,7 +94,7 @@ fn download_has_all_hits_in_the_chosen_columns() {
     assert!(csv.contains(",\"order-20\",20,\"'=1+1\"\r\n"), "{csv}");
     let printed =
         line(&broker, "find orders --field id>=20 -n 999 --format csv --columns id,$.note").good();
-    assert_eq!(BTreeSet::from_iter(printed.stdout.lines()), csv.lines().collect());
+    assert_eq!(printed.stdout.lines().collect::<BTreeSet<_>>(), csv.lines().collect());
 
     let whole = http.get("/v1/topics/orders/records?download=csv").good().text();
     assert_eq!(whole.lines().count(), 171);
@@ -118,7 +118,9 @@ fn selected_records_are_copied_exactly_or_not_at_all() {
     let stored = |topic: &str| -> Vec<Value> {
         let mut records =
             line(&broker, &format!("consume {topic} --format json")).good().json_lines();
-        records.iter_mut().for_each(|record| drop(record["topic"].take()));
+        for record in &mut records {
+            record["topic"].take();
+        }
         records
     };
     let republish = |to| {

@@ -135,6 +135,12 @@ pub(super) async fn read(
     // With this id, a client that reconnects before its first record misses nothing.
     let mut opening = file.as_ref().map_or(Ok(Chunk::new(framing)), Download::opening)?;
     opening.identify(|| event_id::print(&positions));
+    // A stream that follows gets the records behind an open transaction later.
+    let is_missed = |gap: &&Gap| !query.follow || gap.reason != Reason::OpenTransaction;
+    let gaps: Vec<_> = reader.gaps().iter().filter(is_missed).collect();
+    if !gaps.is_empty() {
+        opening.push_event("gaps", &json!({ "gaps": gaps }))?;
+    }
     let records = Records {
         reader,
         decoder: web.decoder().clone(),
@@ -205,12 +211,9 @@ impl Source for Records {
         if self.left < left_before {
             chunk.identify(|| event_id::print(&self.reader.positions()));
         }
-        let (goes_on, gaps) = (has_more && self.left > 0, self.reader.gaps());
-        if !goes_on && !gaps.is_empty() {
-            chunk.conclusion = Some(json!({ "gaps": gaps }).to_string());
-            if let Some(file) = &self.file {
-                file.finish(chunk, &Gap::describe_all(file.topic(), gaps))?;
-            }
+        let goes_on = has_more && self.left > 0;
+        if let (Some(file), false) = (&self.file, goes_on) {
+            file.finish(chunk, &Gap::describe_all(file.topic(), self.reader.gaps()))?;
         }
         Ok(goes_on)
     }

@@ -53,13 +53,11 @@ impl Framing {
 pub(super) struct Chunk {
     framing: Framing,
     bytes: Vec<u8>,
-    /// The data of the event `end`, if this is the last chunk and the data is not `{}`.
-    pub(super) conclusion: Option<String>,
 }
 
 impl Chunk {
     pub(super) const fn new(framing: Framing) -> Self {
-        Self { framing, bytes: Vec::new(), conclusion: None }
+        Self { framing, bytes: Vec::new() }
     }
 
     /// For lines that are no JSON.
@@ -84,6 +82,15 @@ impl Chunk {
         Ok(())
     }
 
+    /// Adds an event with a name. JSON lines have no such events.
+    pub(super) fn push_event(&mut self, name: &str, value: &impl Serialize) -> Result<(), Failure> {
+        if self.framing == Framing::Lines {
+            return Ok(());
+        }
+        self.bytes.extend_from_slice(format!("event: {name}\n").as_bytes());
+        self.push(value)
+    }
+
     /// Gives the last event an id. In an empty chunk, the id stands alone. JSON lines have no ids.
     pub(super) fn identify(&mut self, id: impl FnOnce() -> String) {
         if self.framing == Framing::Events {
@@ -97,10 +104,7 @@ impl Chunk {
     fn end(&mut self, result: &Result<(), HttpError>) -> bool {
         let has_events = self.framing == Framing::Events;
         match result {
-            Ok(()) if has_events => {
-                let data = self.conclusion.as_deref().unwrap_or("{}");
-                self.bytes.extend_from_slice(format!("event: end\ndata: {data}\n\n").as_bytes());
-            }
+            Ok(()) if has_events => self.bytes.extend_from_slice(b"event: end\ndata: {}\n\n"),
             Ok(()) => {}
             Err(error) => {
                 if has_events {

@@ -153,7 +153,7 @@ impl Search {
         };
         html! {
             span.downloads {
-                (ui::icon(Icon::Download)) @if is_search { "All hits as" } @else { "The whole range as" }
+                (ui::icon(Icon::Download)) @if is_search { "All hits, newest first, as" } @else { "The whole range as" }
                 @for (format, label, columns) in [("jsonl", "JSON Lines", ""), ("csv", "CSV", self.columns.trim())] {
                     @if is_search {
                         form method="post" action=(href(format, columns)) {
