@@ -68,7 +68,7 @@ fn usage_errors_list_valid_values() {
     usage(&["produce", "x", "--compression", "rar"], &["possible values", "snappy", "zstd"]);
     usage(&["produce", "x", "--key-field", "a..b"], &["properties.net"]);
     usage(&["produce", "x", "--linger", "soon"], &["500ms"]);
-    usage(&["consume", "x", "--format", "xml"], &["expected: value; json; or a pattern"]);
+    usage(&["consume", "x", "--format", "xml"], &["expected: value; json; csv; or a pattern"]);
     usage(&["consume", "x", "--format", "%x"], &["there is no field %x"]);
     usage(&["consume", "x", "--from", "yesterday"], &["expected: beginning; end; an offset"]);
     usage(&["consume", "x", "--last", "-5"], &["expected a whole number, such as 10"]);
