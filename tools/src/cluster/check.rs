@@ -3,19 +3,24 @@
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::join_all;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, AdminError, BrokerId, CallError, ClientBuilder, ClusterCheck, Finding,
+    Admin, AdminError, BrokerId, CallError, ClientBuilder, ClusterCheck, ClusterSurvey, Finding,
 };
 use thalweg_operations::cluster::{FullDisks, unreported_differences};
 use thalweg_operations::failure::Failure;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::net::lookup_host;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::connect::Connect;
 use crate::console::Console;
 
 /// The pause between two checks with `--wait`.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// The longest wait for the address of a name.
+const LOOKUP_MAX: Duration = Duration::from_secs(5);
 
 /// The variable with the number of the broker that `--stop self` stands for.
 const NODE_ID_VARIABLE: &str = "THALWEG_NODE_ID";
@@ -31,7 +36,8 @@ pub(crate) struct CheckArgs {
     /// Repeat the check until it passes, for 10min or until --timeout
     #[arg(long)]
     wait: bool,
-    /// End the wait early if no broker at the given addresses accepts a new connection for this time
+    /// End the wait early if no broker at the given addresses accepts a new connection for this time, or if the names of all
+    /// brokers but the one to stop do not resolve for this time
     #[arg(long, value_name = "TIME", requires = "wait", value_parser = crate::wait::parse)]
     unreachable_max: Option<Duration>,
     #[command(flatten)]
@@ -50,6 +56,13 @@ struct Shown<'a> {
 struct ShownFinding<'a> {
     code: &'a str,
     message: &'a str,
+}
+
+/// The result of one check.
+struct Round {
+    result: ClusterCheck,
+    /// Whether the other brokers have lost their names. Only looked up with `--stop` and `--unreachable-max`.
+    is_alone: bool,
 }
 
 /// The source of the client for each check.
@@ -82,13 +95,37 @@ fn broker_or_self(text: &str) -> Result<i32, String> {
     })
 }
 
+/// Whether there are other brokers than `stop`, and none of their names resolves.
+///
+/// That tells a deleted cluster from brokers that are down, which keep their names. The name of `stop` proves nothing, because a
+/// container has its own name in `/etc/hosts` until it ends.
+async fn is_alone(survey: &ClusterSurvey, stop: BrokerId) -> bool {
+    let others: Vec<_> = survey.cluster.brokers.iter().filter(|it| it.id != stop).collect();
+    if others.is_empty() || others.iter().any(|it| !survey.silent.contains(&it.id)) {
+        return false;
+    }
+    let lookups = others.iter().map(|it| timeout(LOOKUP_MAX, lookup_host((&*it.host, it.port))));
+    !join_all(lookups).await.iter().any(|lookup| matches!(lookup, Ok(Ok(_))))
+}
+
 impl CheckArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admins = self.admins()?;
         let deadline = Instant::now() + self.connect.timeout;
-        let mut result = self.check(&admins.next()?).await?;
-        let mut told = None;
-        while let Some(problem) = result.problems.first().filter(|_| self.wait) {
+        let mut round = self.check(&admins.next()?).await?;
+        let (mut told, mut alone_since) = (None, None);
+        while let Some(problem) = round.result.problems.first().filter(|_| self.wait) {
+            if !round.is_alone {
+                alone_since = None;
+            } else if alone_since.is_none() {
+                console
+                    .note("no other broker's name resolves: the wait ends after --unreachable-max");
+                alone_since = Some(Instant::now());
+            }
+            let alone_for = alone_since.as_ref().map(Instant::elapsed);
+            if alone_for.zip(self.unreachable_max).is_some_and(|(time, max)| time >= max) {
+                break;
+            }
             if told.as_ref() != Some(&problem.code) {
                 console.note(&format!("waiting: {}", problem.message));
                 told = Some(problem.code.clone());
@@ -98,11 +135,11 @@ impl CheckArgs {
                 self.check(&admins.next()?).await
             };
             let Ok(next) = timeout_at(deadline, again).await else { break };
-            result = next?;
+            round = next?;
         }
-        let shown = self.show(&result, console);
+        let shown = self.show(&round.result, console);
         // The exit code must say no even if nobody reads the output.
-        if result.problems.is_empty() { shown } else { Err(Failure::Logged(1)) }
+        if round.result.problems.is_empty() { shown } else { Err(Failure::Logged(1)) }
     }
 
     fn admins(&self) -> Result<Admins, Failure> {
@@ -116,7 +153,7 @@ impl CheckArgs {
         })
     }
 
-    async fn check(&self, admin: &Admin) -> Result<ClusterCheck, Failure> {
+    async fn check(&self, admin: &Admin) -> Result<Round, Failure> {
         let survey = admin.survey().await?;
         let mut result = match survey.check(self.stop.map(BrokerId::new)).await {
             Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {
@@ -141,7 +178,11 @@ impl CheckArgs {
         if result.problems.iter().any(|it| it.code == "broker-sick") {
             FullDisks::find(admin).await.explain(&mut result);
         }
-        Ok(result)
+        let is_alone = match (self.stop, self.unreachable_max) {
+            (Some(stop), Some(_)) => is_alone(&survey, BrokerId::new(stop)).await,
+            _ => false,
+        };
+        Ok(Round { result, is_alone })
     }
 
     fn show(&self, result: &ClusterCheck, console: &mut Console) -> Result<(), Failure> {
