@@ -26,6 +26,9 @@ pub(crate) struct RetireArgs {
     /// Retire every broker with this or a higher number, and succeed if there is none
     #[arg(long)]
     and_higher: bool,
+    /// The highest number that a broker can have; if BROKER is higher, the command succeeds without a connection
+    #[arg(long, value_name = "NUMBER", env = "THALWEG_HIGHEST_BROKER", requires = "and_higher", value_parser = clap::value_parser!(i32).range(0..))]
+    highest: Option<i32>,
     #[command(flatten)]
     limit: WaitLimit,
     #[command(flatten)]
@@ -40,6 +43,9 @@ struct Retired {
 
 impl RetireArgs {
     pub(in crate::cluster) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        if self.highest.is_some_and(|highest| highest < self.id) {
+            return self.show(&[], console);
+        }
         let admin = self.connect.client()?.admin();
         let brokers = self.brokers(&admin).await?;
         start_drains(&admin, &brokers).await?;

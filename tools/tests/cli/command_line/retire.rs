@@ -31,6 +31,18 @@ fn unknown_and_last_brokers_are_not_retired() {
 }
 
 #[test]
+fn no_broker_is_asked_beyond_the_highest() {
+    let (_folder, mut broker) = broker();
+    assert_eq!(broker.stop(), 0, "{}", broker.log());
+    let retire = |first: &str| {
+        let args = ["cluster", "retire", first, "--and-higher", "--timeout", "200ms"];
+        run(broker.command(&args).env("THALWEG_HIGHEST_BROKER", "2"), b"")
+    };
+    assert_eq!(retire("3").good().stdout, "no broker has the number 3 or a higher number\n");
+    retire("2").failed(1, &[]);
+}
+
+#[test]
 #[ignore = "slow: runs real processes"]
 fn records_stay_when_their_broker_is_retired() {
     let (_folder, first, mut second) = two_brokers();
