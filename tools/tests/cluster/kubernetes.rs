@@ -8,6 +8,7 @@ mod values;
 
 use std::path::Path;
 
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use thalweg_client::{Client, Tls};
 use thalweg_harness::{run, runtime, say, thalweg, until, until_async, wait};
@@ -155,19 +156,28 @@ fn secured_cluster_keeps_its_records() {
     });
 }
 
-/// `helm uninstall` deletes the Services and all pods at once. A hook that waits for the other brokers must notice that.
+/// `helm uninstall` deletes the Services and all pods at once. A hook that waits for the other brokers must notice that, although
+/// its pod keeps its own name, and must not mistake brokers that are down for it.
 async fn uninstall(kubernetes: &mut Kubernetes) {
-    kubernetes.kill(1);
-    kubernetes.kill(2);
+    const ALONE: &str = "no other broker's name resolves";
+    let names: Vec<_> = (kubernetes.pods.iter())
+        .map(|(index, it)| (it.pod.link.address(), format!("thalweg-{index}.{POD_DOMAIN}")))
+        .collect();
+    for index in [1, 2] {
+        let container = &mut kubernetes.pods.get_mut(&index).unwrap().container;
+        container.signal(Signal::KILL).unwrap();
+        wait(container);
+    }
     let pod = &kubernetes.pods[&0].pod;
     let shorten =
-        |word| if word == "--unreachable-max=30s" { "--unreachable-max=2s" } else { word };
+        |word| if word == "--unreachable-max=15s" { "--unreachable-max=4s" } else { word };
     let words: Vec<&str> = pod.pre_stop().into_iter().map(shorten).collect();
     let mut hook = pod.spawn(&mut pod.exec(&words), "hook");
-    // On a busy machine the two seconds may pass before the first answer.
+    // On a busy machine the four seconds may pass before the first answer.
     let has_begun = || pod.log("hook").contains("waiting: ") || hook.try_wait().unwrap().is_some();
     until("the hook waits", has_begun).await;
-    kubernetes.network.publish([]);
+    assert!(!pod.log("hook").contains(ALONE), "{}", pod.log("hook"));
+    kubernetes.network.publish(names.into_iter().take(1));
     assert_eq!(wait(&mut hook).code(), Some(1), "{}", pod.log("hook"));
 }
 
@@ -197,6 +207,29 @@ fn single_broker_grows_and_is_uninstalled() {
             load.goes_on().await;
             check(&client, &load.finish().await).await;
             uninstall(&mut kubernetes).await;
+        });
+    });
+}
+
+#[test]
+#[ignore = "needs root and Helm"]
+fn rollback_needs_brokers_only_to_drain() {
+    isolated("kubernetes::rollback_needs_brokers_only_to_drain", |folder, network| {
+        runtime().block_on(async {
+            let mut with_logins = plain(2);
+            with_logins["auth"] = json!({ "enabled": true });
+            let mut kubernetes = Kubernetes::new(folder, network, &with_logins);
+
+            say("no broker runs, and none leaves");
+            for values in [&plain(2), &with_logins] {
+                kubernetes.upgrade(values).unwrap();
+            }
+
+            say("a broker leaves, and the older revision has no logins");
+            kubernetes.start_missing().await;
+            until_members(&kubernetes, json!([[0, null], [1, null]])).await;
+            kubernetes.upgrade(&plain(1)).unwrap();
+            until_members(&kubernetes, json!([[0, null]])).await;
         });
     });
 }

@@ -46,6 +46,11 @@ headless Service, any three new pods could form a second cluster while the old p
 {{- join "," $addresses -}}
 {{- end -}}
 
+{{/* The job's context that fits this revision's brokers. */}}
+{{- define "thalweg.drainContext" -}}
+{{ .Values.auth.enabled | ternary "admin" "anonymous" }}
+{{- end -}}
+
 {{- define "thalweg.clusterSecretName" -}}
 {{ .Values.clusterSecret.existingSecret | default (printf "%s-cluster" (include "thalweg.name" .)) }}
 {{- end -}}

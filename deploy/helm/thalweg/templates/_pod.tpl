@@ -30,43 +30,52 @@ securityContext:
 {{- end -}}
 
 {{/*
-The context with which commands in a pod reach the cluster. It is an annotation and no ConfigMap, because a pod must keep the
+The context with which commands in a broker's pod reach the cluster. It is an annotation and no ConfigMap, because a pod must keep the
 context that fits its own Secrets until it has stopped.
 */}}
 {{- define "thalweg.contextAnnotation" -}}
 thalweg/contexts: |
   current = "cluster"
   [contexts.cluster]
-  broker = {{ include "thalweg.firstBrokers" . | quote }}
-  {{- if .Values.tls.existingSecret }}
-  tls = true
-  {{- if .Values.tls.caKey }}
-  ca_file = "/etc/thalweg/ca.crt"
-  {{- end }}
-  {{- end }}
+  {{- include "thalweg.contextAddress" . | nindent 2 }}
   {{- if .Values.auth.enabled }}
-  user = "admin"
-  password_file = "/etc/thalweg/admin.password"
+  {{- include "thalweg.contextLogin" . | nindent 2 }}
   {{- end }}
 {{- end -}}
 
-{{/* The files of that context, for a volume at /etc/thalweg. Commands find them with XDG_CONFIG_HOME=/etc. */}}
-{{- define "thalweg.contextSources" -}}
+{{- define "thalweg.contextAddress" -}}
+broker = {{ include "thalweg.firstBrokers" . | quote }}
+{{- if .Values.tls.existingSecret }}
+tls = true
+{{- if .Values.tls.caKey }}
+ca_file = "/etc/thalweg/ca.crt"
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "thalweg.contextLogin" -}}
+user = "admin"
+password_file = "/etc/thalweg/admin.password"
+{{- end -}}
+
+{{/* The contexts, for a volume at /etc/thalweg. Commands find them with XDG_CONFIG_HOME=/etc. */}}
+{{- define "thalweg.contextSource" -}}
 - downwardAPI:
     items:
       - path: contexts.toml
         fieldRef:
           fieldPath: metadata.annotations['thalweg/contexts']
-{{- if and .Values.tls.existingSecret .Values.tls.caKey }}
-- secret:
-    name: {{ quote .Values.tls.existingSecret }}
-    items:
-      - { key: {{ quote .Values.tls.caKey }}, path: ca.crt }
-{{- end }}
-{{- if .Values.auth.enabled }}
-- secret:
-    name: {{ include "thalweg.adminSecretName" . | quote }}
-    items:
-      - { key: password, path: admin.password }
-{{- end }}
+{{- end -}}
+
+{{/* The Secrets with the files that the contexts name. */}}
+{{- define "thalweg.caCertificate" -}}
+name: {{ quote .Values.tls.existingSecret }}
+items:
+  - { key: {{ quote .Values.tls.caKey }}, path: ca.crt }
+{{- end -}}
+
+{{- define "thalweg.adminPassword" -}}
+name: {{ include "thalweg.adminSecretName" . | quote }}
+items:
+  - { key: password, path: admin.password }
 {{- end -}}

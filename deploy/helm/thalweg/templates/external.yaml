@@ -13,6 +13,8 @@ metadata:
     {{- include "thalweg.labels" $ | nindent 4 }}
   {{- $annotations := deepCopy $external.annotations }}
   {{- with $external.domain }}
+  {{- /* ExternalDNS reads only the first from 0.22 on, and only the second before. */}}
+  {{- $_ := set $annotations "external-dns.kubernetes.io/hostname" (printf "%s.%s" $pod .) }}
   {{- $_ := set $annotations "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod .) }}
   {{- end }}
   {{- with $annotations }}

@@ -16,7 +16,7 @@ spec:
     - { name: clients, port: 9092, targetPort: clients }
     - { name: http, port: 9644, targetPort: http }
 ---
-# Leads the first connection of a client to a broker that is ready.
+# Leads the first connection of a client, and each request of an Ingress, to a broker that is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -33,3 +33,4 @@ spec:
     {{- end }}
   ports:
     - { name: clients, port: 9092, targetPort: clients }
+    - { name: http, port: 9644, targetPort: http }

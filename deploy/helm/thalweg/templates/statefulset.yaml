@@ -12,6 +12,9 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+    # Without this field, Kubernetes may give a pod that is deleted during an update its former, broken template again.
+    rollingUpdate:
+      partition: 0
   selector:
     matchLabels:
       {{- include "thalweg.brokerLabels" . | nindent 6 }}
@@ -102,7 +105,8 @@ spec:
                   - --stop=self
                   - --wait
                   - --timeout={{ int .Values.stop.waitSeconds }}s
-                  - --unreachable-max=30s
+                  # Ends the wait after an uninstall. With the 30 s for which DNS may keep a name, that takes less than a minute.
+                  - --unreachable-max=15s
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
@@ -116,7 +120,15 @@ spec:
           projected:
             defaultMode: 288 # 0440
             sources:
-              {{- include "thalweg.contextSources" . | nindent 14 }}
+              {{- include "thalweg.contextSource" . | nindent 14 }}
+              {{- if and .Values.tls.existingSecret .Values.tls.caKey }}
+              - secret:
+                  {{- include "thalweg.caCertificate" . | nindent 18 }}
+              {{- end }}
+              {{- if .Values.auth.enabled }}
+              - secret:
+                  {{- include "thalweg.adminPassword" . | nindent 18 }}
+              {{- end }}
               - secret:
                   name: {{ include "thalweg.clusterSecretName" . | quote }}
                   items:

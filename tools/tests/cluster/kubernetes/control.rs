@@ -15,7 +15,7 @@ use super::pod::{Pod, Secrets};
 use crate::namespaces::Network;
 
 /// The annotation of a Service with the name that it gets outside of the cluster.
-const EXTERNAL_NAME: &str = "external-dns.alpha.kubernetes.io/hostname";
+const EXTERNAL_NAME: &str = "external-dns.kubernetes.io/hostname";
 
 /// A pod of the `StatefulSet`. The process ends before the pod's link does.
 pub struct Running {
@@ -119,12 +119,12 @@ impl Kubernetes {
         self.until_ready(index).await;
     }
 
-    /// Runs the hook of `helm upgrade`, and takes the new objects if it succeeds. The error is the hook's log. The Secrets stay, as
-    /// the chart looks them up.
+    /// Runs the hook of `helm upgrade`, which is also that of a rollback to these values, and takes the new objects if it succeeds.
+    /// The error is the hook's log. The Secrets stay, as the chart looks them up.
     pub fn upgrade(&mut self, values: &Value) -> Result<(), String> {
         let release = Release::render(values);
         let job = release.only("Job");
-        assert!(text(&job["metadata"]["annotations"]["helm.sh/hook"]).contains("pre-upgrade"));
+        assert_eq!(job["metadata"]["annotations"]["helm.sh/hook"], "pre-upgrade,pre-rollback");
         let pod = self.create(job["spec"]["template"].clone(), text(&job["metadata"]["name"]));
         if !wait(&mut pod.start()).success() {
             return Err(pod.log("container"));
@@ -142,6 +142,13 @@ impl Kubernetes {
     fn create(&mut self, mut template: Value, name: &str) -> Pod {
         template["metadata"]["name"] = json!(name);
         template["status"]["hostIP"] = json!("10.0.0.1");
+        for variable in template["spec"]["containers"][0]["env"].as_array_mut().unwrap() {
+            if let Some(source) = variable.pointer("/valueFrom/configMapKeyRef").cloned() {
+                let map = self.release.only("ConfigMap");
+                assert_eq!(map["metadata"]["name"], source["name"]);
+                variable["value"] = map["data"][text(&source["key"])].clone();
+            }
+        }
         Pod::create(
             template,
             self.network.connect(),

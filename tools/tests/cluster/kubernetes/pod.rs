@@ -160,7 +160,10 @@ impl Pod {
             for item in items(&source["secret"]["items"]) {
                 let key =
                     (text(&source["secret"]["name"]).to_owned(), text(&item["key"]).to_owned());
-                write(item, secrets.get(&key).unwrap_or_else(|| panic!("no Secret has {key:?}")));
+                match secrets.get(&key) {
+                    Some(content) => write(item, content),
+                    None => assert_eq!(source["secret"]["optional"], true, "no Secret has {key:?}"),
+                }
             }
         }
     }

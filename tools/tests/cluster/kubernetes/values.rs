@@ -17,6 +17,7 @@ fn values_that_do_not_fit_are_refused() {
     for (values, text) in [
         (json!({ "replica": 3 }), "replica"),
         (json!({ "replicas": 0 }), "replicas"),
+        (json!({ "clusterId": "production" }), "clusterId"),
         (json!({ "settings": { "node_id": 1 } }), "settings.node_id cannot be changed"),
         (json!({ "settings": { "tls": { "mode": "mutual" } } }), "no client certificate"),
         (json!({ "settings": { "tls.key_password": "x" } }), "set tls.key_password_file"),
@@ -36,6 +37,7 @@ fn values_that_do_not_fit_are_refused() {
 fn settings_and_node_ports_reach_the_command_line() {
     let release = Release::render(&json!({
         "auth": { "enabled": true },
+        "clusterId": "6f3f2e0c-7c2a-4a57-9d0b-0c7a2c1f5b11",
         "external": { "enabled": true, "type": "NodePort" },
         "console": { "mode": "read", "hosts": ["a.example", "b.example"] },
         "settings": {
@@ -46,6 +48,7 @@ fn settings_and_node_ports_reach_the_command_line() {
     }));
     let args = args(&release);
     for expected in [
+        "--set=cluster_id=6f3f2e0c-7c2a-4a57-9d0b-0c7a2c1f5b11",
         "--set=access.mode=report",
         "--set=access.super_users=CN=ops,O=Example;root",
         "--set=topic_defaults.retention.ms=604800000",
@@ -90,4 +93,48 @@ fn clients_of_a_single_broker_reach_no_other_pod() {
     let release = Release::render(&json!({ "replicas": 1 }));
     let service = release.all("Service").find(|it| it["metadata"]["name"] == "thalweg").unwrap();
     assert_eq!(service["spec"]["selector"]["statefulset.kubernetes.io/pod-name"], "thalweg-0");
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn ingress_has_a_service_of_ready_brokers() {
+    let release = Release::render(&json!({ "console": { "mode": "read" } }));
+    let service = release.all("Service").find(|it| it["metadata"]["name"] == "thalweg").unwrap();
+    assert_eq!(service["spec"]["publishNotReadyAddresses"], Value::Null);
+    let http = json!({ "name": "http", "port": 9644, "targetPort": "http" });
+    assert!(items(&service["spec"]["ports"]).contains(&http), "{service}");
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn old_and_new_external_dns_find_the_name() {
+    let release = Release::render(&json!({
+        "replicas": 1,
+        "external": { "enabled": true, "domain": "kafka.example", "allowWithoutLogin": true },
+    }));
+    let service = release.all("Service").find(|it| it["spec"]["type"] == "LoadBalancer").unwrap();
+    let expected = json!({
+        "external-dns.kubernetes.io/hostname": "thalweg-0.kafka.example",
+        "external-dns.alpha.kubernetes.io/hostname": "thalweg-0.kafka.example",
+    });
+    assert_eq!(service["metadata"]["annotations"], expected);
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn deleted_pods_return_with_the_newest_template() {
+    let release = Release::render(&json!({}));
+    let strategy = &release.only("StatefulSet")["spec"]["updateStrategy"];
+    assert_eq!(*strategy, json!({ "type": "RollingUpdate", "rollingUpdate": { "partition": 0 } }));
+}
+
+/// Kubernetes starts no pod whose required Secret is missing, and an older revision may name a Secret that is gone.
+#[test]
+#[ignore = "needs Helm"]
+fn job_starts_without_its_secrets() {
+    let values = json!({ "auth": { "enabled": true }, "tls": { "existingSecret": "gone" } });
+    let release = Release::render(&values);
+    let volume = &release.only("Job")["spec"]["template"]["spec"]["volumes"][0];
+    let secrets = items(&volume["projected"]["sources"]).iter().filter_map(|it| it.get("secret"));
+    assert_eq!(secrets.map(|it| &it["optional"]).collect::<Vec<_>>(), [true, true]);
 }
