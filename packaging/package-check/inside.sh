@@ -34,6 +34,9 @@ systemctl enable --now thalweg
 thalweg topic create events
 echo kept | thalweg produce events
 
+step "the boot does not wait for the service, but a shutdown does"
+[[ $(state Before) != *multi-user.target* && $(state Before) = *shutdown.target* ]]
+
 step "an upgrade keeps the settings and the running broker"
 echo 'rack = "north"' >>/etc/thalweg/broker.toml
 pid=$(state MainPID)
