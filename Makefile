@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -144,6 +144,11 @@ image: ## the container image `thalweg`; needs Docker, Podman or Buildah: make i
 
 image-test: ## run that image, with kcat as its client; needs Docker or Podman
 	@packaging/image-test.sh
+
+helm-check: ## repair, roll back and uninstall the Helm chart with a real API server, then run its pods; needs root and micromamba
+	@$(BUILD)
+	@scripts/helm-check.sh
+	@CARGO="$(CARGO)" scripts/slow-tests.sh kubernetes
 
 cross: ## check for macOS, run the demo on arm64 under qemu, and test the fallbacks; STEPS=macos selects one
 	@CARGO="$(CARGO)" scripts/cross.sh $(STEPS)
