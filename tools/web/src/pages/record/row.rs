@@ -24,7 +24,7 @@ impl Table {
     /// The style sheet shows the column of groups only for the hits of a search.
     pub(in crate::pages) fn around(&self, rows: &Markup, is_selectable: bool) -> Markup {
         html! {
-            div.scroll { table #records .selectable[is_selectable] .columns[!self.columns.0.is_empty()] {
+            div.scroll { table #records .selectable[is_selectable] {
                 thead { tr {
                     th.select { input #select-all type="checkbox" aria-label="Select all records"; }
                     th.time { "Time (UTC)" } th.num.place { "Partition" } th.num.offset { "Offset" }
