@@ -2,6 +2,7 @@
 
 mod balance;
 mod forwarding;
+mod owned_ids;
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use thalweg_protocol::access::Acl;
 use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 
+use self::owned_ids::UserBlocks;
 use crate::controller::{
     AccessEdit, CreatedTopic, Each, NewTopic, ProducerIdBlock, Refusal, Registration,
     check_edit_count,
@@ -37,7 +39,9 @@ pub struct MetadataHandle {
     image: Arc<ArcSwap<Image>>,
     newest: watch::Receiver<Arc<Image>>,
     jobs: mpsc::Sender<Job>,
+    /// The producer ids that belong to no user.
     ids: Arc<Mutex<ProducerIdBlock>>,
+    user_blocks: Arc<UserBlocks>,
     broker: BrokerId,
     incarnation: u64,
     /// The sequence number of the next request.
@@ -56,7 +60,17 @@ impl MetadataHandle {
     ) -> Self {
         let ids = Arc::new(Mutex::new(ProducerIdBlock::EMPTY));
         let requests = Arc::new(AtomicU64::new(1));
-        Self { image, newest, jobs, ids, broker, incarnation, requests, controller: None }
+        Self {
+            image,
+            newest,
+            jobs,
+            ids,
+            user_blocks: Arc::default(),
+            broker,
+            incarnation,
+            requests,
+            controller: None,
+        }
     }
 
     /// Converts the handle for a broker that only has a copy of the metadata: changes go to the controller.

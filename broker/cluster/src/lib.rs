@@ -97,10 +97,10 @@ pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     BrokerRemoved, ClusterCreated, ClusterRecovered, ControllerChanged, CredentialsChanged,
     DEFAULTS_SINCE, DirectoryAssigned, DirectoryRegistered, DrainChanged, FactorChanged,
-    LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE,
-    PartitionChanged, PartitionsAdded, ProducerIdsReserved, QUORUM_SINCE, QuotaChanged, Record,
-    RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged, TopicConfigChanged,
-    TopicCreated, TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
+    LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE, OWNERS_SINCE,
+    PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUORUM_SINCE,
+    QuotaChanged, Record, RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged,
+    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

@@ -20,7 +20,7 @@ use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::field::{Field, variants};
 use crate::metadata::image::{Configs, Image, PartitionEpoch};
 use crate::metadata::record::{
-    ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, OPERATIONS_SINCE, Record,
+    ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, OPERATIONS_SINCE, OWNERS_SINCE, Record,
 };
 use crate::metadata::sickness::Sickness;
 
@@ -276,6 +276,11 @@ requests! {
             /// The values by their full names, such as `topic_defaults.retention.ms`.
             defaults: Configs,
         } = 35 -> Done {},
+        /// Like `ReserveProducerIds`, for ids that belong to a user.
+        GrantProducerIds {
+            broker: BrokerId,
+            user: String,
+        } = 36 -> ProducerIds { block: ProducerIdBlock },
     }
 }
 
@@ -341,6 +346,7 @@ impl ControllerRequest {
     pub(crate) fn check_version(&self, image: &Image) -> Result<(), Refusal> {
         let is_default = |edit: &SettingEdit| Defaults::is_name(&edit.name);
         let needed = match self {
+            Self::GrantProducerIds { .. } => OWNERS_SINCE,
             Self::ReportDefaults { .. } => DEFAULTS_SINCE,
             Self::ChangeSettings { edits, .. } if edits.iter().any(is_default) => DEFAULTS_SINCE,
             Self::MoveReplicas { .. }
@@ -414,6 +420,10 @@ impl ControllerRequest {
                 Ok((records, ControllerResponse::Each { results }))
             }
             Self::ReserveProducerIds { broker } => reserve_producer_ids(image, *broker),
+            Self::GrantProducerIds { broker, user } => {
+                let (records, block) = controller::grant(image, *broker, user)?;
+                Ok((records, ControllerResponse::ProducerIds { block }))
+            }
             Self::Elect { partitions, leader, unclean } => {
                 let (records, leaders) = controller::elect(image, partitions, *leader, *unclean)?;
                 Ok((records, ControllerResponse::Elected { leaders }))

@@ -72,7 +72,7 @@ pub(crate) use isr::change_isr;
 pub(crate) use move_requests::{finish_moves, move_replicas};
 pub(crate) use placement::Placement;
 pub(crate) use plan::Plan;
-pub(crate) use producer_ids::reserve;
+pub(crate) use producer_ids::{grant, reserve};
 pub(crate) use registration::{is_older_copy, predecessor, register};
 pub(crate) use removal::remove_broker;
 pub(crate) use replicas::{elect, elect_leaders, rebuild, rebuild_in_place, replace_lost};

@@ -6,7 +6,7 @@ use thalweg_protocol::{BrokerId, ProducerId, TimestampMs};
 use super::Refusal;
 use crate::metadata::field::Field;
 use crate::metadata::image::Image;
-use crate::metadata::record::{ProducerIdsReserved, Record};
+use crate::metadata::record::{ProducerIdsGranted, ProducerIdsReserved, Record};
 
 /// The number of ids in a block. If its broker stops, the rest of the block is never assigned.
 const BLOCK_IDS: i64 = 1_000;
@@ -86,6 +86,18 @@ pub(crate) fn reserve(
     let end = next.checked_add(BLOCK_IDS).ok_or(Refusal::NoProducerIds)?;
     let record = ProducerIdsReserved { broker, next: ProducerId::new(end) };
     Ok((vec![record.into()], ProducerIdBlock { next, end }))
+}
+
+/// Like [`reserve`], for ids that belong to `user`.
+pub(crate) fn grant(
+    image: &Image,
+    broker: BrokerId,
+    user: &str,
+) -> Result<(Vec<Record>, ProducerIdBlock), Refusal> {
+    let (mut records, block) = reserve(image, broker)?;
+    let (first, end) = (ProducerId::new(block.next), ProducerId::new(block.end));
+    records.push(ProducerIdsGranted { user: user.to_owned(), first, end }.into());
+    Ok((records, block))
 }
 
 /// Begins with the id `first` in a new cluster.

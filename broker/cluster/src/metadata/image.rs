@@ -16,6 +16,7 @@ use super::cluster_settings::ClusterSettings;
 use super::entry_id::{MetadataIndex, Term};
 use super::field::fields;
 use super::moves::Move;
+use super::producer_owners::ProducerOwners;
 use super::request_id::{AnsweredRequest, RequestId};
 use super::sickness::Sickness;
 use super::voters::Voters;
@@ -365,6 +366,7 @@ pub struct Image {
     pub(crate) answered: Arc<VecDeque<AnsweredRequest>>,
     /// The first producer id that is not reserved yet.
     pub(crate) producer_next: ProducerId,
+    pub(super) producer_owners: ProducerOwners,
     /// The largest broker epoch that was ever assigned.
     pub(crate) broker_epoch_last: BrokerEpoch,
     pub(crate) partition_count: usize,
@@ -392,6 +394,7 @@ impl Default for Image {
             deleted: Arc::default(),
             answered: Arc::default(),
             producer_next: ProducerId::new(0),
+            producer_owners: ProducerOwners::default(),
             broker_epoch_last: BrokerEpoch::new(0),
             partition_count: 0,
             access: Access::default(),
@@ -563,6 +566,11 @@ impl Image {
     /// The first producer id that is not reserved yet.
     pub const fn producer_next(&self) -> ProducerId {
         self.producer_next
+    }
+
+    /// The user to whom a producer id belongs, if any.
+    pub fn producer_owner(&self, id: ProducerId) -> Option<&str> {
+        self.producer_owners.owner(id)
     }
 
     /// The users, ACLs and quotas.

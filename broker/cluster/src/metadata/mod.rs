@@ -8,6 +8,7 @@ pub(crate) mod field;
 pub(crate) mod image;
 mod invariants;
 pub(crate) mod moves;
+mod producer_owners;
 pub(crate) mod record;
 pub(crate) mod record_error;
 pub(crate) mod replay;

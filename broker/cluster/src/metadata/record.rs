@@ -45,6 +45,10 @@ pub const OPERATIONS_SINCE: u16 = 4;
 /// files that release 0.2.0 cannot read wait for this version, too.
 pub const DEFAULTS_SINCE: u16 = 5;
 
+/// The first version in which producer ids belong to users, and in which the creators of groups and
+/// transactional ids are stored.
+pub const OWNERS_SINCE: u16 = 5;
+
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;
 
@@ -178,6 +182,7 @@ kinds! {
     /// A broker is draining, or its drain was cancelled.
     DrainChanged = 30, versions [4];
     SettingsChanged = 31, versions [4];
+    ProducerIdsGranted = 32, versions [5];
 }
 
 fields! {
@@ -328,6 +333,14 @@ fields! {
         pub broker: BrokerId,
         /// The first id that is still free.
         pub next: ProducerId,
+    }
+
+    /// Reserved producer ids belong to a user. Written in the entry that reserves them.
+    pub struct ProducerIdsGranted {
+        pub user: String,
+        pub first: ProducerId,
+        /// The first id after the range.
+        pub end: ProducerId,
     }
 
     /// All brokers support a newer version of the records. This record and all later ones are written in it.

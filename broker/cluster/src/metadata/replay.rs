@@ -9,8 +9,8 @@ use super::image::{Broker, Image, Partition, RemovedBroker, Topic};
 use super::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsReserved, Record,
-    SEVERAL_BROKERS_SINCE, TopicConfigChanged, TopicCreated,
+    METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved,
+    Record, SEVERAL_BROKERS_SINCE, TopicConfigChanged, TopicCreated,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;
@@ -90,6 +90,7 @@ impl Image {
             Record::PartitionChanged(record) => self.change_partition(record),
             Record::DirectoryAssigned(record) => self.assign_directories(record),
             Record::ProducerIdsReserved(record) => self.reserve_producer_ids(record),
+            Record::ProducerIdsGranted(record) => self.grant_producer_ids(record),
             Record::MetadataVersionRaised(record) => self.raise_metadata_version(record.version),
             Record::ControllerChanged(record) => {
                 self.controller = record.controller;
@@ -414,6 +415,15 @@ impl Image {
             return Err(ReplayError::ProducerIds { old, new });
         }
         self.producer_next = record.next;
+        Ok(())
+    }
+
+    fn grant_producer_ids(&mut self, record: &ProducerIdsGranted) -> Result<(), ReplayError> {
+        let (first, end) = (record.first, record.end);
+        if first < self.producer_owners.end() || end <= first || end > self.producer_next {
+            return Err(ReplayError::ProducerGrant { first, end });
+        }
+        self.producer_owners.grant(record);
         Ok(())
     }
 

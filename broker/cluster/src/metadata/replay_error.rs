@@ -116,6 +116,9 @@ pub enum ReplayError {
         /// The record's first free id.
         new: ProducerId,
     },
+    /// These producer ids are not reserved, or do not lie above all ids with an owner.
+    #[error("producer ids from {first} to {end} cannot be granted to a user")]
+    ProducerGrant { first: ProducerId, end: ProducerId },
 }
 
 impl ReplayError {

@@ -61,6 +61,7 @@ impl Image {
             let (broker, next) = (BrokerId::NONE, self.producer_next);
             records.push(ProducerIdsReserved { broker, next }.into());
         }
+        records.extend(self.producer_owners.to_records().map(Record::from));
         records.extend(access_records(&self.access));
         records
     }

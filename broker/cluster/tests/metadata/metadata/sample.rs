@@ -9,11 +9,11 @@ use thalweg_cluster::{
     ControllerResponse, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, DrainChanged,
     Endpoint, Factor, FactorChanged, FileMetadataLog, FileMetadataLogOptions, LeaderEpochsRaised,
     MetadataIndex, MetadataLog, MetadataLogError, MetadataVersionRaised, Move, MoveReason,
-    Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsReserved, Proposal,
-    QuotaChanged, Record, RemovedBroker, Replica, ReplicaEnd, RequestId, RequestsAnswered,
-    SaltKeyChosen, SettingEdit, SettingsChanged, Sickness, SicknessChanged, Term,
-    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId, Voters, VotersChanged,
-    VotersChosen,
+    Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsGranted,
+    ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker, Replica, ReplicaEnd,
+    RequestId, RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged, Sickness,
+    SicknessChanged, Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId,
+    Voters, VotersChanged, VotersChosen,
 };
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -303,7 +303,7 @@ pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
     ]
 }
 
-/// Entries to follow [`operations_kinds`], with the settings and the sickness of version 5.
+/// Entries to follow [`operations_kinds`], with the records that version 5 adds or changes.
 pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
     let set = |broker, name: &str, value: &str| SettingEdit {
         broker,
@@ -316,11 +316,14 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
         set(BrokerId::NONE, "topic_defaults.retention.ms", "-1"),
     ];
     let sickness = Some(Sickness::PacketLoss);
+    let (first, end) = (ProducerId::new(1_000), ProducerId::new(2_000));
     vec![
         vec![MetadataVersionRaised { version: 5 }.into()],
         vec![
             SettingsChanged { edits }.into(),
             SicknessChanged { broker: BROKER, epoch: BrokerEpoch::new(2), sickness }.into(),
+            ProducerIdsReserved { broker: BROKER, next: end }.into(),
+            ProducerIdsGranted { user: "billing".to_owned(), first, end }.into(),
         ],
     ]
 }

@@ -1,0 +1,70 @@
+//! Assigns producer ids that belong to a user, from blocks that are reserved for that user.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::ProducerId;
+use tokio::sync::Mutex;
+
+use super::MetadataHandle;
+use crate::controller::ProducerIdBlock;
+use crate::metadata::record::OWNERS_SINCE;
+use crate::metadata_error::MetadataError;
+use crate::request::GrantProducerIds;
+
+/// The longest time for which a producer waits for a block of its user.
+const GRANT_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// The number of users whose blocks are kept. With another user, all users begin new blocks.
+const USERS_MAX: usize = 10_000;
+
+/// The current block of each user. A block is locked while its successor is reserved.
+#[derive(Debug, Default)]
+pub(super) struct UserBlocks(Mutex<HashMap<String, Arc<Mutex<ProducerIdBlock>>>>);
+
+impl UserBlocks {
+    async fn of(&self, user: &str) -> Arc<Mutex<ProducerIdBlock>> {
+        let mut blocks = self.0.lock().await;
+        if blocks.len() >= USERS_MAX && !blocks.contains_key(user) {
+            blocks.clear();
+        }
+        let empty = || Arc::new(Mutex::new(ProducerIdBlock::EMPTY));
+        Arc::clone(blocks.entry(user.to_owned()).or_insert_with(empty))
+    }
+}
+
+impl MetadataHandle {
+    /// Like [`producer_id`](Self::producer_id), but the id belongs to the user, if there is one. If
+    /// the controller grants no block in time, the id belongs to nobody: producers must be able to
+    /// start while the controller is away.
+    pub async fn producer_id_for(
+        &self,
+        user: Option<&str>,
+        timeout: Duration,
+    ) -> Result<ProducerId, MetadataError> {
+        let Some(user) = user.filter(|_| self.image().metadata_version() >= OWNERS_SINCE) else {
+            return self.producer_id(timeout).await;
+        };
+        let wait = GRANT_WAIT_MAX.min(timeout / 2);
+        match tokio::time::timeout(wait, self.owned_id(user, wait)).await {
+            Ok(Some(id)) => Ok(id),
+            Ok(None) | Err(_) => self.producer_id(timeout.saturating_sub(wait)).await,
+        }
+    }
+
+    async fn owned_id(&self, user: &str, timeout: Duration) -> Option<ProducerId> {
+        let block = self.user_blocks.of(user).await;
+        let mut block = block.lock().await;
+        if block.is_empty() {
+            let request = GrantProducerIds { broker: self.broker, user: user.to_owned() };
+            *block = self.execute(request, timeout).await.ok()?;
+        }
+        block.take()
+    }
+
+    /// Whether the id belongs to another user. An image that knows an id also knows its owner.
+    pub fn is_foreign(&self, id: ProducerId, user: &str) -> bool {
+        self.image.load().producer_owner(id).is_some_and(|owner| owner != user)
+    }
+}
