@@ -103,6 +103,8 @@ impl Bench {
             members_elsewhere: 0,
             classic_bytes_elsewhere: 0,
             transactional_ids_elsewhere: 0,
+            other_shards: None,
+            user: None,
             has_current_lease: true,
             is_upgraded: true,
         };

@@ -61,20 +61,21 @@ pub enum GroupError {
         members: Vec<String>,
     },
     /// The group has the maximum number of members.
-    #[error("group {group:?} has {members} members, which is the maximum")]
+    #[error("group {group:?} has {members} members, which is groups.members_max")]
     GroupFull { group: String, members: usize },
     /// All groups together have the maximum number of members.
     #[error(
-        "group {group:?}: the groups of this coordinator have {members} members, which is the maximum"
+        "group {group:?}: the groups of this coordinator have {members} members, which is groups.members_all_max"
     )]
     TooManyMembers {
         group: String,
         /// The number of members in all groups.
         members: usize,
     },
-    /// The coordinator has the maximum number of groups.
+    /// The coordinator has the maximum number of groups, and the user has its share of them.
     #[error(
-        "cannot create group {group:?}: this coordinator has {groups} groups, which is the maximum"
+        "cannot create group {group:?}: this coordinator has {groups} groups, and groups.groups_max \
+         allows this user no more; delete unused groups, or raise that setting"
     )]
     TooManyGroups { group: String, groups: usize },
     /// The commit metadata is too long.

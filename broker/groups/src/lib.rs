@@ -36,6 +36,7 @@ mod round;
 mod sessions;
 mod shard_state;
 mod shards;
+mod shares;
 mod state;
 mod stored;
 mod subscription;
@@ -64,6 +65,7 @@ pub use round::Round;
 pub use sessions::{Fenced, SESSION_CHECK};
 pub use shard_state::ShardState;
 pub use shards::shard_of;
+pub use shares::{OtherShards, ShareKind, UserCounts};
 pub use state::Groups;
 pub use stored::{Current, StoredGroup, StoredMember};
 pub use transaction::{

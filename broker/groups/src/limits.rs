@@ -135,7 +135,8 @@ impl Groups {
             return Err(needs_upgrade(group, "a name that is empty or has more than 255 bytes"));
         }
         let groups = self.groups.len() + context.groups_elsewhere;
-        if groups >= self.options.groups_max {
+        let user = context.user.map(|user| &**user);
+        if !self.creators.has_room(user, groups, self.options.groups_max, context.other_shards) {
             return Err(GroupError::TooManyGroups { group: group.to_owned(), groups });
         }
         Ok(())

@@ -7,6 +7,9 @@ use thalweg_base::config::GroupsConfig;
 use thalweg_base::{Millis, Monotonic};
 use thalweg_protocol::{Offset, TimestampMs, TopicId, TopicPartition};
 
+use crate::record::Name;
+use crate::shares::OtherShards;
+
 /// Limits and defaults for groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupOptions {
@@ -26,7 +29,7 @@ pub struct GroupOptions {
     pub members_max: usize,
     /// The maximum number of members of all groups of one broker.
     pub members_all_max: usize,
-    /// The maximum number of groups of one broker.
+    /// The number of groups of one broker beyond which each user gets only its share.
     pub groups_max: usize,
     /// The maximum length of commit metadata, in bytes.
     pub metadata_bytes_max: usize,
@@ -125,6 +128,10 @@ pub struct GroupContext<'a> {
     pub classic_bytes_elsewhere: usize,
     /// The number of transactional ids in other shards of this broker.
     pub transactional_ids_elsewhere: usize,
+    /// The parts that users have in those groups and ids; `None` if there are no other shards.
+    pub other_shards: Option<&'a dyn OtherShards>,
+    /// The user for whom a new group or id counts. The shard sets it for a request that names its user.
+    pub user: Option<&'a Name>,
     /// Whether the controller has confirmed recently that this broker's metadata is current.
     pub has_current_lease: bool,
     /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release reads these records.

@@ -2,7 +2,8 @@
 //!
 //! A key starts with its kind, a value with its version, each a `u16`. `docs/disk-format.md` describes them, and golden
 //! files pin them. Both kinds of groups share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones.
-//! Kinds 9 to 12 are for transactions, and exist only from metadata version 4 on.
+//! Kinds 9 to 12 are for transactions, and exist only from metadata version 4 on. Kinds 13 and 14 name
+//! creators, from version 5 on.
 
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ use crate::stored::{
 };
 use crate::transaction::{StoredTransaction, put_transaction, take_transaction};
 
-/// The name of a group or a member, or a transactional id. Cheap to clone.
+/// The name of a group, a member or a user, or a transactional id. Cheap to clone.
 pub type Name = Arc<str>;
 
 /// One record: its key, and the new value, or `None` if the key is deleted.
@@ -56,6 +57,10 @@ pub enum Record {
     LastMarker(ProducerId, Option<LastMarker>),
     /// Changes nothing. A coordinator that commits this record was not deposed before.
     Barrier,
+    /// The user for whom a group counts.
+    GroupCreator(Name, Option<Name>),
+    /// The user for whom a transactional id counts.
+    TransactionCreator(Name, Option<Name>),
 }
 
 /// Why a record cannot be read.
@@ -81,6 +86,8 @@ const TRANSACTION: u16 = 9;
 const PENDING_OFFSETS: u16 = 10;
 const LAST_MARKER: u16 = 11;
 const BARRIER: u16 = 12;
+const GROUP_CREATOR: u16 = 13;
+const TRANSACTION_CREATOR: u16 = 14;
 
 /// The version of all values so far.
 const VERSION: u16 = 0;
@@ -101,7 +108,14 @@ impl Record {
                 | Self::Transaction(_, None)
                 | Self::PendingOffsets(_, _, None)
                 | Self::LastMarker(_, None)
+                | Self::GroupCreator(_, None)
+                | Self::TransactionCreator(_, None)
         )
+    }
+
+    /// Whether it changes the number of groups or transactional ids that count for a user.
+    pub const fn changes_shares(&self) -> bool {
+        matches!(self, Self::GroupCreator(..) | Self::TransactionCreator(..))
     }
 
     pub fn key(&self) -> Bytes {
@@ -128,6 +142,8 @@ impl Record {
                 put_i64(&mut writer, producer.get());
             }
             Self::Barrier => writer.u16(BARRIER),
+            Self::GroupCreator(group, _) => put_key(&mut writer, GROUP_CREATOR, group),
+            Self::TransactionCreator(id, _) => put_key(&mut writer, TRANSACTION_CREATOR, id),
         }
         writer.into_bytes()
     }
@@ -149,6 +165,9 @@ impl Record {
             Self::PendingOffsets(_, _, value) => put_pending(&mut writer, value.as_ref()?),
             Self::LastMarker(_, value) => put_last_marker(&mut writer, (*value)?),
             Self::Barrier => {}
+            Self::GroupCreator(_, user) | Self::TransactionCreator(_, user) => {
+                writer.text(user.as_ref()?);
+            }
         }
         Some(writer.into_bytes())
     }
@@ -157,7 +176,7 @@ impl Record {
     pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<Self>, RecordError> {
         let mut key = Reader::new(key);
         let kind = key.u16("key.kind")?;
-        if !(OFFSET..=BARRIER).contains(&kind) {
+        if !(OFFSET..=TRANSACTION_CREATOR).contains(&kind) {
             return Ok(None);
         }
         let mut value = value.map(|value| open(kind, value)).transpose()?;
@@ -170,6 +189,9 @@ impl Record {
                 Self::LastMarker(producer, take(&mut value, take_last_marker)?)
             }
             BARRIER => Self::Barrier,
+            TRANSACTION_CREATOR => {
+                Self::TransactionCreator(key.text("key.id")?.into(), take(&mut value, take_user)?)
+            }
             _ => Self::of_group(kind, &mut key, &mut value)?,
         };
         key.finish("key")?;
@@ -189,6 +211,7 @@ impl Record {
         Ok(match kind {
             OFFSET => Self::Offset(group, take_partition(key)?, take(value, take_offset)?),
             GROUP => Self::Group(group, take(value, take_group)?),
+            GROUP_CREATOR => Self::GroupCreator(group, take(value, take_user)?),
             GENERATION => Self::Generation(group, take(value, take_generation)?),
             PENDING_OFFSETS => {
                 Self::PendingOffsets(group, take_partition(key)?, take(value, take_pending)?)
@@ -222,6 +245,10 @@ fn take<T>(
     read: impl FnOnce(&mut Reader) -> Result<T, DecodeError>,
 ) -> Result<Option<T>, DecodeError> {
     value.as_mut().map(read).transpose()
+}
+
+fn take_user(reader: &mut Reader) -> Result<Name, DecodeError> {
+    reader.text("creator.user").map(Name::from)
 }
 
 fn put_key(writer: &mut Writer, kind: u16, name: &str) {

@@ -12,6 +12,7 @@ use crate::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup,
 use crate::client_info::ClientInfo;
 use crate::error::GroupError;
 use crate::kind::GroupKind;
+use crate::record::Name;
 use crate::transaction::{
     Confirmation, ConnectionNumber, DescribedTransaction, Outcome, TransactionFilter,
     TransactionRequest,
@@ -305,9 +306,29 @@ pub enum Request {
     SuspectOrphans(Duration),
     /// Removes the pending offsets of a transaction that no shard lists.
     AbortOrphan(ProducerId, TransactionNumber),
+    /// A request of this user. Its group or transactional id counts for the user, unless it counts
+    /// for another user already.
+    OfUser(Name, Box<Self>),
 }
 
 impl Request {
+    /// Names the user of a request that may create or use a group or a transactional id. Call this
+    /// only from metadata version 5 on.
+    #[must_use]
+    pub fn sent_by(self, user: &str) -> Self {
+        use TransactionRequest::{End, Init};
+        match self {
+            Self::Heartbeat(_)
+            | Self::Join(_)
+            | Self::Commit(_)
+            | Self::CommitInTransaction(_)
+            | Self::Transaction(_, Init { .. } | End { .. }) => {
+                Self::OfUser(user.into(), Box::new(self))
+            }
+            _ => self,
+        }
+    }
+
     /// The group or the transactional id of the request; empty if it concerns the whole shard.
     pub fn shard_key(&self) -> &str {
         match self {
@@ -321,6 +342,7 @@ impl Request {
             Self::Describe(name) | Self::Delete(name) | Self::Transaction(name, _) => name,
             Self::DeleteOffsets(delete) => &delete.group,
             Self::CommitInTransaction(request) => &request.commit.group,
+            Self::OfUser(_, request) => request.shard_key(),
             Self::List(_)
             | Self::ListTransactions(_)
             | Self::CheckOrphans(_)
@@ -345,8 +367,11 @@ impl Request {
     }
 
     /// Whether the response waits for other members, up to the timeouts that they have chosen.
-    pub const fn has_own_deadline(&self) -> bool {
-        matches!(self, Self::Join(_) | Self::Sync(_))
+    pub fn has_own_deadline(&self) -> bool {
+        match self {
+            Self::OfUser(_, request) => request.has_own_deadline(),
+            other => matches!(other, Self::Join(_) | Self::Sync(_)),
+        }
     }
 }
 

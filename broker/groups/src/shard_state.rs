@@ -9,9 +9,10 @@ use crate::describe::GroupFigures;
 use crate::error::GroupError;
 use crate::membership::Entered;
 use crate::options::{GroupContext, GroupOptions};
-use crate::record::Record;
+use crate::record::{Name, Record};
 use crate::request::{Answer, PendingId, Request};
 use crate::round::{Round, Step};
+use crate::shares::{ShareKind, UserCounts};
 use crate::state::Groups;
 use crate::transaction::{TransactionError, TransactionFigures, TransactionOptions, Transactions};
 
@@ -32,6 +33,7 @@ impl ShardState {
     pub fn load(&mut self, record: Record) {
         match record {
             Record::Transaction(id, value) => self.transactions.replay(id, value),
+            Record::TransactionCreator(id, user) => self.transactions.replay_creator(id, user),
             record => self.groups.load(record),
         }
     }
@@ -62,6 +64,7 @@ impl ShardState {
                 Ok(Entered::Left(answer)) => Ok(Answer::Heartbeat(answer)),
                 Err(error) => Err(error),
             },
+            Request::OfUser(user, request) => return self.begin_for(user, *request, context),
             Request::Describe(name) => return Step::Describe(name),
             Request::List(states) => return Step::List(states),
             Request::Join(join) => groups.join_group(&join, context),
@@ -101,6 +104,20 @@ impl ShardState {
                 Ok(Answer::Noted)
             }
         })
+    }
+
+    /// Begins the request of a user. Groups and ids that have no creator, because they are new or
+    /// older than metadata version 5, count for that user from now on.
+    fn begin_for(&mut self, user: Name, request: Request, context: &GroupContext<'_>) -> Step {
+        let name = request.shard_key().to_owned();
+        let is_about_id = matches!(request, Request::Transaction(..));
+        let step = self.begin(request, &GroupContext { user: Some(&user), ..*context });
+        if is_about_id {
+            self.transactions.attribute(&name, user);
+        } else {
+            self.groups.attribute(&name, user);
+        }
+        step
     }
 
     /// Ends sessions, waits and transactions, and repeats markers. All requests received up to `processed_until` were
@@ -169,6 +186,13 @@ impl ShardState {
 
     pub fn group_figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
         self.groups.figures(context)
+    }
+
+    pub const fn user_counts(&self, kind: ShareKind) -> &UserCounts {
+        match kind {
+            ShareKind::Groups => self.groups.creators.counts(),
+            ShareKind::TransactionalIds => self.transactions.creators.counts(),
+        }
     }
 
     /// The number of transactional ids.

@@ -31,6 +31,7 @@ use crate::pending::PendingRequests;
 use crate::pending_offsets::PendingOffsets;
 use crate::record::{Name, Record};
 use crate::request::{CommittedOffset, GroupState};
+use crate::shares::{Creators, ShareKind};
 use crate::stored::StoredGroup;
 
 #[derive(Debug)]
@@ -38,6 +39,7 @@ use crate::stored::StoredGroup;
 pub struct Groups {
     pub(crate) options: Arc<GroupOptions>,
     pub(crate) groups: HashMap<Name, Group>,
+    pub(crate) creators: Creators,
     /// The number of members of all groups.
     pub(crate) members: usize,
     /// The size of the stored subscriptions and assignments of classic members.
@@ -161,6 +163,7 @@ impl Groups {
         Self {
             options,
             groups: HashMap::new(),
+            creators: Creators::new(ShareKind::Groups),
             members: 0,
             classic_bytes: 0,
             pending: PendingRequests::default(),
@@ -218,6 +221,11 @@ impl Groups {
     /// records to write.
     pub(crate) fn loaded(&mut self, context: &GroupContext<'_>) -> Vec<Record> {
         self.remember_names(context.topics);
+        // Skipped damage may have left a creator without its group.
+        let left = self.creators.iter().filter(|(name, _)| !self.groups.contains_key(name));
+        for (name, _) in left.collect::<Vec<_>>() {
+            self.write(Record::GroupCreator(name, None));
+        }
         let names: Vec<Name> = self.groups.keys().cloned().collect();
         let mut matched = Matched::new();
         for name in names {
@@ -271,8 +279,22 @@ impl Groups {
         }
     }
 
-    /// Applies a record and adds it to the records to write.
+    /// Lets a group count for the user, if the group exists and has no creator.
+    pub(crate) fn attribute(&mut self, name: &str, user: Name) {
+        if let Some((name, _)) = self.groups.get_key_value(name)
+            && self.creators.of(name).is_none()
+        {
+            self.write(Record::GroupCreator(Arc::clone(name), Some(user)));
+        }
+    }
+
+    /// Applies a record and adds it to the records to write. A group ends together with its creator.
     pub(crate) fn write(&mut self, record: Record) {
+        if let Record::Group(name, None) = &record
+            && self.creators.of(name).is_some()
+        {
+            self.write(Record::GroupCreator(Arc::clone(name), None));
+        }
         if self.violation.is_none() {
             self.violation = self.check_invariants(&record).err();
         }
@@ -348,7 +370,8 @@ impl Groups {
                 self.pending_offsets.replay_list(&group, at, list.unwrap_or_default());
             }
             Record::LastMarker(id, marker) => self.pending_offsets.replay_marker(id, marker),
-            Record::Transaction(..) | Record::Barrier => {}
+            Record::GroupCreator(name, user) => self.creators.replay(name, user),
+            Record::Transaction(..) | Record::TransactionCreator(..) | Record::Barrier => {}
         }
     }
 
@@ -408,6 +431,9 @@ impl Groups {
             }
         }
         records.extend(self.pending_offsets.stored());
+        records.extend(
+            self.creators.iter().map(|(name, user)| Record::GroupCreator(name, Some(user))),
+        );
         records
     }
 }

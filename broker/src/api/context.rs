@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::append_queue::AppendQueue;
-use crate::auth::Rights;
+use crate::auth::{Principal, Rights};
 use crate::coordinator::{ClientInfo, ConnectionNumber};
 
 /// The deadline and the origin of a request.
@@ -30,4 +30,12 @@ pub(crate) struct Context {
     pub(crate) fetch_allowance: Option<usize>,
     /// Set for a produce request that has arrived together with other requests.
     pub(crate) append_queue: Option<AppendQueue>,
+}
+
+impl Context {
+    /// The name of the client's user; `None` without a login or a certificate.
+    pub(crate) fn user(&self) -> Option<&str> {
+        let principal = &self.rights.identity().principal;
+        (*principal != Principal::Anonymous).then(|| principal.name())
+    }
 }

@@ -26,6 +26,7 @@ mod service;
 mod serving;
 mod shard;
 mod shard_options;
+mod shares;
 mod topics;
 mod transactions;
 mod writer;

@@ -107,6 +107,7 @@ impl Coordinator {
             tasks: options.tasks.clone(),
             readiness: options.readiness,
             totals: Arc::new(Totals::default()),
+            shares: Arc::default(),
             markers,
             metrics: options.metrics,
         };

@@ -17,13 +17,14 @@ use super::heartbeat_watermark::HeartbeatWatermark;
 use super::job::{Job, ShardFigures};
 use super::load::Loaded;
 use super::shard_options::ShardOptions;
+use super::shares::ShardShares;
 use super::writer::{Answered, ROUNDS_MAX, Reply, WriteFailure, Writer, Written};
 use crate::base::run_blocking;
 use crate::cluster::MetadataIndex;
 use crate::partition::Partition;
 use thalweg_groups::{
-    Answer, Cause, Decision, GroupError, PendingId, Request, Round, SESSION_CHECK, ShardState,
-    TransactionError,
+    Answer, Cause, Decision, GroupError, PendingId, Record, Request, Round, SESSION_CHECK,
+    ShardState, TransactionError,
 };
 
 /// The maximum number of requests in one round.
@@ -40,6 +41,7 @@ pub(super) struct Serving {
     partition: Arc<Partition>,
     heartbeat_watermark: HeartbeatWatermark,
     counts: ShardCounts,
+    shares: Arc<ShardShares>,
     /// The channels of requests that get their response in a later round.
     pending: HashMap<PendingId, Reply>,
     next_tick: Instant,
@@ -85,6 +87,8 @@ impl Serving {
         options.tasks.spawn("group writer", &options.data, writer.run(written));
         let now = Instant::now();
         let topics = options.topics();
+        let shares = Arc::new(ShardShares::new(Arc::clone(&options.shares)));
+        shares.publish(&loaded.state);
         let mut serving = Self {
             state: loaded.state,
             rounds,
@@ -92,6 +96,7 @@ impl Serving {
             partition,
             heartbeat_watermark: HeartbeatWatermark::new(options.clock.now()),
             counts: ShardCounts::new(Arc::clone(&options.totals)),
+            shares: Arc::clone(&shares),
             pending: HashMap::new(),
             next_tick: now + SESSION_CHECK,
             next_cleanup: now + options.cleanup_interval,
@@ -99,7 +104,8 @@ impl Serving {
             topics_seen: topics.image.index(),
             options,
         };
-        let round = serving.state.loaded(&serving.options.context(&topics, &serving.counts));
+        let round =
+            serving.state.loaded(&serving.options.context(&topics, &serving.counts, &shares));
         serving.write(round, Vec::new()).await;
         if !loaded.skipped.is_empty() {
             serving.replace_log(loaded.end).await;
@@ -165,8 +171,8 @@ impl Serving {
     }
 
     async fn round(&mut self, jobs: &mut Vec<Job>) {
-        let topics = self.options.topics();
-        let context = self.options.context(&topics, &self.counts);
+        let (topics, shares) = (self.options.topics(), Arc::clone(&self.shares));
+        let context = self.options.context(&topics, &self.counts, &shares);
         let (mut requests, mut replies) = (Vec::with_capacity(jobs.len()), Vec::new());
         for job in jobs.drain(..) {
             match job {
@@ -187,8 +193,8 @@ impl Serving {
     }
 
     async fn tick(&mut self, waiting: usize) {
-        let topics = self.options.topics();
-        let context = self.options.context(&topics, &self.counts);
+        let (topics, shares) = (self.options.topics(), Arc::clone(&self.shares));
+        let context = self.options.context(&topics, &self.counts, &shares);
         let processed_until = self.heartbeat_watermark.check(context.now, waiting);
         let round = self.state.tick(&context, processed_until);
         self.write(round, Vec::new()).await;
@@ -256,6 +262,9 @@ impl Serving {
             classic_bytes: groups.classic_bytes(),
             transactional_ids: self.state.transactional_ids(),
         });
+        if round.records.iter().any(Record::changes_shares) {
+            self.shares.publish(&self.state);
+        }
         let answers = self.match_replies(round.answers, round.completed, replies);
         let (records, markers) = (round.records, round.markers);
         if records.is_empty() && answers.is_empty() && markers.is_empty() {
@@ -301,6 +310,7 @@ impl Serving {
 fn outlives_timeout(request: &Request) -> bool {
     match request {
         Request::Heartbeat(beat) => beat.epoch != MemberEpoch::JOIN,
+        Request::OfUser(_, request) => outlives_timeout(request),
         Request::ClassicHeartbeat(_) | Request::Leave(_) | Request::Confirm(_) => true,
         _ => false,
     }
@@ -334,6 +344,7 @@ mod tests {
     fn heartbeat_outlives_its_timeout() {
         assert!(outlives_timeout(&heartbeat(MemberEpoch::new(3))));
         assert!(outlives_timeout(&heartbeat(MemberEpoch::LEAVE)));
+        assert!(outlives_timeout(&heartbeat(MemberEpoch::new(3)).sent_by("billing")));
         assert!(
             !outlives_timeout(&heartbeat(MemberEpoch::JOIN)),
             "its client would not send the next heartbeat"

@@ -28,6 +28,7 @@ use super::load_failure::LoadFailure;
 use super::restarts::Restarts;
 use super::serving::{Ended, Serving};
 use super::shard_options::ShardOptions;
+use super::shares::ShardShares;
 use super::writer::WriteFailure;
 use crate::partition::{Partition, PartitionError};
 use thalweg_groups::Answer;
@@ -213,10 +214,11 @@ impl Shard {
             let Job::Ask(request, reply) = job else { return self.refuse(job, error) };
             let topics = self.options.topics();
             let counts = ShardCounts::new(Arc::clone(&self.options.totals));
+            let shares = ShardShares::new(Arc::clone(&self.options.shares));
             let round = self
                 .options
                 .empty_state()
-                .round(vec![*request], &self.options.context(&topics, &counts));
+                .round(vec![*request], &self.options.context(&topics, &counts, &shares));
             if let Some(answer) = round.answers.into_iter().next() {
                 let _ = reply.send(answer.map_err(CoordinatorError::from));
             }

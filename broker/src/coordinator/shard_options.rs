@@ -7,6 +7,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::counts::{ShardCounts, Totals};
+use super::shares::{BrokerShares, ShardShares};
 use super::topics::ImageTopics;
 use super::writer::Released;
 use crate::base::{Clock, Readiness, Tasks};
@@ -33,6 +34,7 @@ pub(super) struct ShardOptions {
     /// Limits the number of shards that are loaded concurrently.
     pub(super) loads: Arc<Semaphore>,
     pub(super) totals: Arc<Totals>,
+    pub(super) shares: Arc<BrokerShares>,
     /// Takes the markers whose decisions are committed.
     pub(super) markers: mpsc::Sender<Released>,
     pub(super) metrics: Arc<CoordinatorMetrics>,
@@ -51,6 +53,7 @@ impl ShardOptions {
         &self,
         topics: &'a ImageTopics,
         counts: &ShardCounts,
+        shares: &'a ShardShares,
     ) -> GroupContext<'a> {
         let elsewhere = counts.elsewhere();
         GroupContext {
@@ -61,6 +64,8 @@ impl ShardOptions {
             members_elsewhere: elsewhere.members,
             classic_bytes_elsewhere: elsewhere.classic_bytes,
             transactional_ids_elsewhere: elsewhere.transactional_ids,
+            other_shards: Some(shares),
+            user: None,
             is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,
             has_current_lease: self.lease.as_ref().is_none_or(|lease| lease.is_current()),
         }

@@ -55,6 +55,9 @@ impl Groups {
         self.check_protocols(&group, join, &entrant)?;
         if matches!(entrant, Entrant::WithoutId | Entrant::New { knows_id: false }) {
             self.check_new_member(&group, context)?;
+        } else if !self.groups.contains_key(&group) {
+            // A reserved id is no group yet, so a client may have collected many below the limit.
+            self.check_group_limit(&group, context)?;
         }
         self.check_bytes(&join.group, context)?;
         let stored = StoredClassicMember {

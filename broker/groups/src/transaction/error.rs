@@ -56,10 +56,10 @@ pub enum TransactionError {
         /// A participant that has not confirmed its marker.
         name: String,
     },
-    /// The coordinator has the maximum number of ids.
+    /// The coordinator has the maximum number of ids, and the user has its share of them.
     #[error(
-        "cannot create transactional id {id:?}: this coordinator has {ids} ids, and none has been \
-         idle for transactions.id_idle_ms_min; retry, or raise transactions.ids_max"
+        "cannot create transactional id {id:?}: this coordinator has {ids} ids, and none of this \
+         user has been idle for transactions.id_idle_ms_min; retry, or raise transactions.ids_max"
     )]
     TooManyIds { id: String, ids: usize },
     /// The transaction would exceed the maximum number of participants.

@@ -19,6 +19,11 @@ const DISPLACED_ONE_IN: usize = 100;
 impl Transactions {
     /// Completes the load: starts the timeouts, and repeats the unconfirmed markers.
     pub(crate) fn loaded(&mut self, context: &GroupContext<'_>) {
+        // Skipped damage may have left a creator without its id.
+        let left = self.creators.iter().filter(|(id, _)| !self.ids.contains_key(id));
+        for (id, _) in left.collect::<Vec<_>>() {
+            self.write_creator(id, None);
+        }
         for id in self.active.clone() {
             if let Some(entry) = self.ids.get_mut(&id)
                 && let Some(open) = &entry.stored.open
@@ -40,12 +45,7 @@ impl Transactions {
             self.expire_waiters(&id, processed_until, context);
             self.time_out(&id, processed_until, context);
         }
-        if self.is_full(context) {
-            // The limit is shared, and another shard may have no id that it could replace.
-            for _ in 0..self.ids.len().div_ceil(DISPLACED_ONE_IN) {
-                self.displace(context);
-            }
-        }
+        self.displace_for_other_shards(context);
     }
 
     /// Aborts an overdue transaction. The new epoch keeps its client from committing only the rest of its writes.
@@ -76,26 +76,53 @@ impl Transactions {
         }
     }
 
-    /// Deletes an idle id if the broker has the maximum number of ids.
+    /// Deletes an idle id if the request's user has its share of ids: one of that user, or else one
+    /// without a creator.
     pub(super) fn make_room(
         &mut self,
         id: &str,
         context: &GroupContext<'_>,
     ) -> Result<(), TransactionError> {
-        if self.is_full(context) && !self.displace(context) {
-            let ids = self.ids.len() + context.transactional_ids_elsewhere;
-            return Err(TransactionError::TooManyIds { id: id.to_owned(), ids });
+        let user = context.user;
+        if self.has_room(user, context)
+            || self.displace(user, context)
+            || self.displace(None, context)
+        {
+            return Ok(());
         }
-        Ok(())
+        Err(TransactionError::TooManyIds { id: id.to_owned(), ids: self.ids_of_broker(context) })
     }
 
-    fn is_full(&self, context: &GroupContext<'_>) -> bool {
-        self.ids.len() + context.transactional_ids_elsewhere >= self.options.ids_max
+    /// Deletes some idle ids of each user who has its share. The share is that of the whole broker,
+    /// and another shard may have no id that it could replace.
+    fn displace_for_other_shards(&mut self, context: &GroupContext<'_>) {
+        if self.ids_of_broker(context) < self.options.ids_max {
+            return;
+        }
+        for creator in self.idle.creators() {
+            if self.has_room(creator.as_ref(), context) {
+                continue;
+            }
+            for _ in 0..self.ids.len().div_ceil(DISPLACED_ONE_IN) {
+                self.displace(creator.as_ref(), context);
+            }
+        }
     }
 
-    /// Lets an id expire early. Returns false if no id has been idle for long enough.
-    fn displace(&mut self, context: &GroupContext<'_>) -> bool {
-        let Some(id) = self.idle.next(self.options.id_idle_min, context.wall) else { return false };
+    fn ids_of_broker(&self, context: &GroupContext<'_>) -> usize {
+        self.ids.len() + context.transactional_ids_elsewhere
+    }
+
+    fn has_room(&self, user: Option<&Name>, context: &GroupContext<'_>) -> bool {
+        let (user, total) = (user.map(|user| &**user), self.ids_of_broker(context));
+        self.creators.has_room(user, total, self.options.ids_max, context.other_shards)
+    }
+
+    /// Lets an id of this creator expire early. Returns false if none has been idle for long enough.
+    fn displace(&mut self, creator: Option<&Name>, context: &GroupContext<'_>) -> bool {
+        let Some(id) = self.idle.next(creator, self.options.id_idle_min, context.wall) else {
+            return false;
+        };
         self.write(&id, None);
         self.round.displaced_ids += 1;
         true

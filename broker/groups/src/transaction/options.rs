@@ -16,7 +16,7 @@ pub struct TransactionOptions {
     pub timeout_ms_max: u32,
     /// The time for which an id without a transaction is kept.
     pub id_expiration: Duration,
-    /// The maximum number of transactional ids of one broker.
+    /// The number of transactional ids of one broker beyond which each user gets only its share.
     pub ids_max: usize,
     /// The time for which an id without a transaction is kept even at `ids_max`.
     pub id_idle_min: Duration,

@@ -1,4 +1,4 @@
-//! The transactional ids of a shard. Only [`Transactions::replay`] changes their stored state.
+//! The transactional ids of a shard. Only the replay of records changes their stored state.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -16,6 +16,7 @@ use super::stored::StoredTransaction;
 use crate::options::GroupContext;
 use crate::record::{Name, Record};
 use crate::round::Round;
+use crate::shares::{Creators, ShareKind};
 
 /// Pending requests are numbered from here, far above those of groups.
 const FIRST_PENDING: u64 = 1 << 63;
@@ -24,6 +25,7 @@ const FIRST_PENDING: u64 = 1 << 63;
 pub(crate) struct Transactions {
     pub(super) options: TransactionOptions,
     pub(super) ids: HashMap<Name, Entry>,
+    pub(crate) creators: Creators,
     /// The ids whose record has an open or ending transaction. Ticks visit only these.
     pub(super) active: BTreeSet<Name>,
     /// All other ids.
@@ -43,6 +45,7 @@ impl Transactions {
         Self {
             options,
             ids: HashMap::new(),
+            creators: Creators::new(ShareKind::TransactionalIds),
             active: BTreeSet::new(),
             idle: IdleIds::default(),
             absent: HashMap::new(),
@@ -62,7 +65,7 @@ impl Transactions {
         // Share the name that is known already: each loaded record has a copy of its own.
         let id = match self.ids.get_key_value(&id) {
             Some((known, entry)) => {
-                self.idle.remove(known, &entry.stored);
+                self.idle.remove(self.creators.of(known), known, &entry.stored);
                 Arc::clone(known)
             }
             None => id,
@@ -76,7 +79,7 @@ impl Transactions {
             self.active.insert(Arc::clone(&id));
         } else {
             self.active.remove(&id);
-            self.idle.insert(&id, &stored);
+            self.idle.insert(self.creators.of(&id), &id, &stored);
         }
         if let Some(entry) = self.ids.get_mut(&id) {
             entry.stored = stored;
@@ -86,8 +89,36 @@ impl Transactions {
         }
     }
 
-    /// Applies a record and adds it to the records to write.
+    /// Like [`replay`](Self::replay). After a compaction, the record of the creator may come first.
+    pub(crate) fn replay_creator(&mut self, id: Name, user: Option<Name>) {
+        if let Some((id, entry)) = self.ids.get_key_value(&id)
+            && !self.active.contains(id)
+        {
+            self.idle.remove(self.creators.of(id), id, &entry.stored);
+            self.idle.insert(user.as_ref(), id, &entry.stored);
+        }
+        self.creators.replay(id, user);
+    }
+
+    /// Lets an id count for the user, if the id exists and has no creator.
+    pub(crate) fn attribute(&mut self, id: &str, user: Name) {
+        if let Some((id, _)) = self.ids.get_key_value(id)
+            && self.creators.of(id).is_none()
+        {
+            self.write_creator(Arc::clone(id), Some(user));
+        }
+    }
+
+    pub(super) fn write_creator(&mut self, id: Name, user: Option<Name>) {
+        self.replay_creator(Arc::clone(&id), user.clone());
+        self.round.records.push(Record::TransactionCreator(id, user));
+    }
+
+    /// Applies a record and adds it to the records to write. An id ends together with its creator.
     pub(super) fn write(&mut self, id: &Name, value: Option<StoredTransaction>) {
+        if value.is_none() && self.creators.of(id).is_some() {
+            self.write_creator(Arc::clone(id), None);
+        }
         if self.violation.is_none() {
             self.violation = check_invariants(id, self.ids.get(id), value.as_ref()).err();
         }
@@ -130,5 +161,8 @@ impl Transactions {
         by_id
             .into_iter()
             .map(|(id, it)| Record::Transaction(Arc::clone(id), Some(it.stored.clone())))
+            .chain(
+                self.creators.iter().map(|(id, user)| Record::TransactionCreator(id, Some(user))),
+            )
     }
 }

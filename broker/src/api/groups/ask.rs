@@ -6,7 +6,7 @@ use futures_util::stream::{self, StreamExt};
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
 use crate::api::{Context, Failure, Hint, Services, Started};
-use crate::cluster::OFFSETS_TOPIC;
+use crate::cluster::{OFFSETS_TOPIC, OWNERS_SINCE};
 use crate::coordinator::{self, Answer, CoordinatorError, GroupError, TransactionError};
 
 /// Groups that one request asks about at the same time. A request with thousands of names must not fill the queues that
@@ -23,8 +23,23 @@ pub(in crate::api) fn ask<T>(
     context: &Context,
     take: impl FnOnce(Answer) -> Option<T> + Send + 'static,
 ) -> Started<T> {
+    let question = with_user(question, context.user(), services);
     let answer = services.groups.ask(question, context.timeout);
     Started::pending(async move { take(answer.await?).ok_or_else(other_answer) })
+}
+
+/// Names the user for whom a new group or transactional id counts, if the shards may store it.
+pub(in crate::api) fn with_user(
+    question: coordinator::Request,
+    user: Option<&str>,
+    services: &Services,
+) -> coordinator::Request {
+    match user {
+        Some(user) if services.metadata.image().metadata_version() >= OWNERS_SINCE => {
+            question.sent_by(user)
+        }
+        _ => question,
+    }
 }
 
 fn other_answer() -> Failure {

@@ -12,7 +12,7 @@ mod offsets;
 mod size;
 
 pub(crate) use administration::{Delete, Describe, List};
-pub(super) use ask::{ask, check_distinct, for_each, led_shards, refused};
+pub(super) use ask::{ask, check_distinct, for_each, led_shards, refused, with_user};
 pub(crate) use classic::JoinResponse;
 pub(crate) use find::{CoordinatorAt, Find};
 pub(crate) use heartbeat::PacedHeartbeat;

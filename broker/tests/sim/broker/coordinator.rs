@@ -59,6 +59,8 @@ impl Surroundings {
             members_elsewhere: 0,
             classic_bytes_elsewhere: 0,
             transactional_ids_elsewhere: 0,
+            other_shards: None,
+            user: None,
             is_upgraded: true,
             has_current_lease: self.has_current_metadata,
         }

@@ -51,6 +51,10 @@ fn every_kind() -> Vec<(&'static str, Record)> {
         ("last_marker", Record::LastMarker(PRODUCER, Some(LastMarker { number, time: TIME }))),
         ("last_marker_gone", Record::LastMarker(PRODUCER, None)),
         ("barrier", Record::Barrier),
+        ("group_creator", Record::GroupCreator(group(), Some("ann".into()))),
+        ("group_creator_gone", Record::GroupCreator(group(), None)),
+        ("transaction_creator", Record::TransactionCreator("billing".into(), Some("ann".into()))),
+        ("transaction_creator_gone", Record::TransactionCreator("billing".into(), None)),
     ]
 }
 

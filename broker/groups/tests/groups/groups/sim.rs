@@ -438,6 +438,8 @@ pub fn with_context<T>(world: &World, now: u64, then: impl FnOnce(&GroupContext<
         members_elsewhere: 0,
         classic_bytes_elsewhere: 0,
         transactional_ids_elsewhere: 0,
+        other_shards: None,
+        user: None,
         has_current_lease: true,
         is_upgraded: true,
     })

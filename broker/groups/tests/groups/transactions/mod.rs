@@ -12,6 +12,7 @@ mod model;
 mod offsets;
 mod rules;
 mod schedules;
+mod shares;
 mod short_lived;
 mod tester;
 
