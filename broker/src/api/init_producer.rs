@@ -45,7 +45,7 @@ impl Call for Request {
             }
             let timeout_ms = self.transaction_timeout_ms;
             let init = move |fresh_id| TransactionRequest::Init { pair, timeout_ms, fresh_id };
-            let answer = ask_for_pair(services, id, context.timeout, init);
+            let answer = ask_for_pair(services, id, &context, init);
             return Started::pending(async move {
                 answer.await.map(|pair| Response { producer: pair.id, epoch: pair.epoch })
             });
@@ -61,7 +61,8 @@ impl Call for Request {
             }
             // Never assign the next epoch of the old id: two processes that continue from the same state would both get it, and
             // the broker would take the batches of one for duplicates of the other.
-            let producer = services.metadata.producer_id(context.timeout).await?;
+            let producer =
+                services.metadata.producer_id_for(context.user(), context.timeout).await?;
             Ok(Response { producer, epoch: ProducerEpoch::new(0) })
         })
     }

@@ -18,13 +18,14 @@ use thalweg_storage::{CheckedBatch, Repetition};
 use self::commits::{Uncommitted, wait};
 use self::permits::{Unpermitted, append_permitted};
 use self::queued::{Queued, may_queue};
-use self::refusals::{check_still_leads, forgotten, not_checked, not_given};
+use self::refusals::{check_still_leads, foreign, forgotten, not_checked, not_given};
 use self::slots::{Slot, Slots};
 use super::superseded::{may_have_other_leader, refuse_doubted};
 use super::{
     AppendQueue, Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict,
 };
+use crate::auth::Rights;
 use crate::partition::{Accepted, AppendAttempt, Partition, PartitionError, append_together};
 
 /// When a producer gets its response.
@@ -126,7 +127,7 @@ impl Call for Request {
         if let Some(earlier) = queue.take_if(|_| !may_queue(&self)) {
             earlier.flush();
         }
-        let mut appending = Appending::new(self, context.timeout);
+        let mut appending = Appending::new(self, context.rights, context.timeout);
         match append_together(|| appending.go_on(&services, queue.as_ref())) {
             None if appending.unpermitted.is_empty() => appending.finish(services),
             slow => Started::Blocking(Box::pin(appending.append_slowly(services, slow))),
@@ -139,6 +140,7 @@ struct Appending {
     acks: Acks,
     idempotence: Idempotence,
     transaction: Option<Transaction>,
+    rights: Arc<Rights>,
     timeout: Duration,
     /// The batches that are not appended yet.
     left: std::vec::IntoIter<Item>,
@@ -164,12 +166,13 @@ enum SlowCheck {
 }
 
 impl Appending {
-    fn new(request: Request, timeout: Duration) -> Self {
+    fn new(request: Request, rights: Arc<Rights>, timeout: Duration) -> Self {
         let Request { acks, idempotence, transaction, items } = request;
         Self {
             acks,
             idempotence,
             transaction,
+            rights,
             timeout,
             slots: Slots::new(items.len()),
             left: items.into_iter(),
@@ -299,6 +302,13 @@ impl Appending {
             Acks::None => false,
         };
         let batch = self.admit(services, partition, batch)?;
+        let header = batch.header();
+        if header.attributes.is_transactional() && self.is_foreign(services, header.producer) {
+            // Users may share a transactional id, and its producer id with it. Only the coordinator
+            // knows whether this is that id, so the batch needs a permit even in an open transaction.
+            partition.note_failed(batch.bytes());
+            return Ok(AppendAttempt::NeedsPermit(Box::new(batch)));
+        }
         if !waits {
             check_still_leads(services, partition)?;
         }
@@ -335,7 +345,17 @@ impl Appending {
         if header.is_idempotent() && services.metadata.is_free(header.producer) {
             return Err(not_given(services, partition, header.producer));
         }
+        let is_plain = header.is_idempotent() && !header.attributes.is_transactional();
+        if is_plain && self.is_foreign(services, header.producer) {
+            return Err(foreign(partition, header.producer));
+        }
         Ok(if continues { batch.continuing() } else { batch })
+    }
+
+    /// Whether the id belongs to another user, and ACLs limit the client.
+    fn is_foreign(&self, services: &Services, producer: ProducerId) -> bool {
+        let user = self.rights.identity().principal.name();
+        self.rights.is_restricted() && services.metadata.is_foreign(producer, user)
     }
 
     /// The transaction of a transactional batch. Without `acks=all`, a change of leader could lose a batch of a transaction

@@ -94,7 +94,7 @@ impl Partition {
     }
 
     /// Notes that a batch has failed, or may fail before it is appended. Its producer does not continue with a later one then.
-    fn note_failed(&self, records: &[u8]) {
+    pub fn note_failed(&self, records: &[u8]) {
         if let Ok(header) = BatchHeader::decode(records) {
             self.resumed_sequences.locked().failed(header.producer, header.base_sequence);
         }

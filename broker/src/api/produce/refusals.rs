@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use thalweg_protocol::access::ResourceKind;
 use thalweg_protocol::{ErrorCode, ProducerId};
 
 use crate::api::superseded::may_have_other_leader;
-use crate::api::{Failure, Services};
+use crate::api::{Failure, Hint, Services};
 use crate::partition::Partition;
 
 /// More producer ids than other brokers reserve within a second.
@@ -44,6 +45,16 @@ pub(super) fn not_given(
         "{partition}: this broker does not know yet whether producer {producer} was given its id; try again"
     );
     Failure::new(ErrorCode::LeaderNotAvailable, message)
+}
+
+/// The error for the id of another user. Such a batch could fence the producer of that user, or make
+/// its next batch look like a duplicate. After `UnknownProducer`, a client would send the records
+/// again under a new id, although an earlier attempt may have stored them.
+pub(super) fn foreign(partition: &Partition, producer: ProducerId) -> Failure {
+    let message = format!(
+        "{partition}: producer {producer}: this id was assigned to another user; create a new producer"
+    );
+    Failure::new(ErrorCode::NotAuthorized, message).with(Hint::Denied(ResourceKind::Cluster))
 }
 
 /// The error for a slow batch that was not checked in time.

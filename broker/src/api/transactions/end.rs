@@ -1,13 +1,14 @@
 //! Commits or aborts a transaction.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{ProducerId, ProducerPair};
 
-use crate::api::groups::refused;
-use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Services, Started, Verdict};
+use crate::api::groups::{refused, with_user};
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Resource, Services, Started, Verdict,
+};
 use crate::coordinator::{Answer, EndMode, Request, TransactionRequest};
 
 #[derive(Debug)]
@@ -41,7 +42,7 @@ impl Call for End {
             };
             TransactionRequest::End { pair, marker, mode }
         };
-        let answer = ask_for_pair(Arc::clone(&services), transactional_id, context.timeout, end);
+        let answer = ask_for_pair(Arc::clone(&services), transactional_id, &context, end);
         Started::pending(async move {
             let pair = answer.await?;
             if commit {
@@ -54,18 +55,24 @@ impl Call for End {
 }
 
 /// Queues a request that returns a pair. If the shard needs a new producer id for that, repeats the request with such an id.
-pub(in crate::api) fn ask_for_pair(
+pub(in crate::api) fn ask_for_pair<R>(
     services: Arc<Services>,
     id: String,
-    timeout: Duration,
-    request: impl Fn(Option<ProducerId>) -> TransactionRequest + Send + 'static,
-) -> impl Future<Output = Result<ProducerPair, Failure>> + Send + 'static {
-    let first = services.groups.ask(Request::Transaction(id.clone(), request(None)), timeout);
+    context: &Context,
+    request: R,
+) -> impl Future<Output = Result<ProducerPair, Failure>> + Send + use<R>
+where
+    R: Fn(Option<ProducerId>) -> TransactionRequest + Send + 'static,
+{
+    let (user, timeout) = (context.user().map(str::to_owned), context.timeout);
+    let first = Request::Transaction(id.clone(), request(None));
+    let first = services.groups.ask(with_user(first, context.user(), &services), timeout);
     async move {
         let mut answer = first.await;
         if matches!(answer, Ok(Answer::NeedsProducerId)) {
-            let fresh_id = services.metadata.producer_id(timeout).await?;
+            let fresh_id = services.metadata.producer_id_for(user.as_deref(), timeout).await?;
             let second = Request::Transaction(id, request(Some(fresh_id)));
+            let second = with_user(second, user.as_deref(), &services);
             answer = services.groups.ask(second, timeout).await;
         }
         match answer {

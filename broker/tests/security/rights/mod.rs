@@ -7,4 +7,5 @@ mod matrix;
 mod native_rows;
 mod row;
 mod setup;
+mod shares;
 mod transaction_rows;
