@@ -43,7 +43,8 @@ settings! {
         members_max: u32 = 2_000, Allowed::Count(1, 100_000);
         /// Members of all groups that one broker coordinates.
         members_all_max: u32 = 50_000, Allowed::Count(1, 10_000_000);
-        /// Groups that one broker coordinates.
+        /// Groups that one broker coordinates. Beyond this number, users with few groups still get a
+        /// share, up to twice the number in all.
         groups_max: u32 = 20_000, Allowed::Count(1, 10_000_000);
         /// The longest commit metadata, in bytes.
         metadata_bytes_max: u32 = 4_096, Allowed::Count(0, 32_768);

@@ -12,7 +12,8 @@ settings! {
         /// How long a transactional id is kept after its last transaction.
         id_expiration_ms: Millis = Millis::hours(7 * 24), Allowed::Time(Millis::new(1), Millis::hours(24 * 365));
         /// Transactional ids that one broker coordinates. At the limit, the ids that are idle longest
-        /// expire early. If none is old enough, a new id has to retry.
+        /// expire early. If none is old enough, a new id has to retry. Users with few ids still get a
+        /// share, up to twice the number in all.
         ids_max: u32 = 200_000, Allowed::Count(1, 10_000_000);
         /// How long a transactional id is kept after its last transaction even at `ids_max`. For this
         /// long, a Flink job that has restarted gets a true answer when it repeats a commit.
