@@ -7,7 +7,7 @@ use thalweg_protocol::TopicName;
 use super::setting::{Raw, Value};
 
 /// The values of `cleanup.policy`, of which a topic may have both.
-const POLICIES: [&str; 2] = ["compact", "delete"];
+pub(super) const POLICIES: [&str; 2] = ["compact", "delete"];
 
 /// A topic of the setting `create_topics`: `NAME:PARTITIONS[:REPLICAS[:CLEANUP_POLICY]]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub struct WantedTopic {
 }
 
 impl WantedTopic {
-    fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split(':');
         let name = TopicName::new(parts.next()?).ok()?;
         let partitions = parts.next()?.parse().ok().filter(|count| *count > 0)?;

@@ -12,6 +12,7 @@ mod listeners;
 mod properties;
 mod quorum;
 mod security;
+mod topics;
 mod translation;
 mod variables;
 

@@ -7,7 +7,8 @@ use super::given::KafkaSettings;
 use super::listeners::{KafkaListeners, Machine};
 use super::quorum::{Quorum, check_roles, check_zookeeper};
 use super::security::translate_security;
-use crate::config::broker::Limits;
+use super::topics::understood_topics;
+use crate::config::broker::{BrokerConfig, Limits};
 use crate::config::error::ConfigError;
 use crate::config::listener::Listener;
 use crate::config::setting::{Collected, Raw, SourceSetting};
@@ -66,7 +67,13 @@ impl Translation<'_> {
         for &(name, key, conversion) in COUNTERPARTS {
             let is_set = self.own(key).is_some() || applied.iter().any(|(_, set)| *set == key);
             let Some(property) = self.given.get(name).filter(|_| !is_set) else { continue };
-            match conversion.apply(property, key, &mut self.collected.warnings) {
+            let raw = if key == "create_topics" {
+                let partitions = self.default_partitions();
+                Ok(understood_topics(property, &partitions, &mut self.collected.warnings))
+            } else {
+                conversion.apply(property, key, &mut self.collected.warnings)
+            };
+            match raw {
                 Ok(raw) => self.collected.settings.push(property.sets(key, raw)),
                 Err(error) => self.collected.errors.push(error),
             }
@@ -75,6 +82,14 @@ impl Translation<'_> {
         for (name, _) in applied {
             self.given.take(name);
         }
+    }
+
+    /// The number of partitions of a topic that names none.
+    fn default_partitions(&self) -> String {
+        let own = self.own("default_partitions").and_then(Raw::integer).map(|it| it.to_string());
+        let kafkas = || self.given.get("num.partitions").map(|it| it.value.clone());
+        own.or_else(kafkas)
+            .unwrap_or_else(|| BrokerConfig::default().default_partitions.to_string())
     }
 
     /// Raises the memory for requests to the largest request, because Kafka has no such limit by default.

@@ -218,6 +218,31 @@ fn topics_to_create_are_read_with_any_usual_separator() {
     ] {
         assert_eq!(joined(&load(&topics(text)).create_topics), "a:6:1 b:1:3:compact,delete c:2");
     }
+}
+
+#[test]
+fn malformed_topics_of_the_variable_stop_no_start() {
+    for (text, expected, skipped) in [
+        ("orders,b", "orders:4 b:4", 0),
+        ("\"a:1:1\"", "a:1:1", 0),
+        ("'a:-1:-1:compact'", "a:4::compact", 0),
+        ("a:1:1:compact --config=x", "a:1:1:compact", 1),
+        ("a:1:1 --partitions 3,b:2", "a:1:1 b:2", 2),
+        ("a:1:1:compact,b:x:1:compact,delete", "a:1:1:compact", 2),
+        ("a:0:1,a:1:x,a:1:1:keep,a/b:1:1,a:1:1:compact:1,true", "", 6),
+        ("a:1,a:2", "a:1", 1),
+    ] {
+        let variables = [("KAFKA_CREATE_TOPICS", text), ("KAFKA_NUM_PARTITIONS", "4")];
+        let config = load(&container(&variables));
+        assert_eq!(joined(&config.create_topics), expected);
+        let warnings = config.warnings.iter().filter(|it| it.contains("is skipped"));
+        assert_eq!(warnings.count(), skipped, "{text}: {:?}", config.warnings);
+    }
+}
+
+#[test]
+fn malformed_topics_of_the_setting_are_refused() {
+    let topics = |text: &str| Sources::new().set(format!("create_topics={text}"));
     for wrong in ["a", "a:0:1", "a:1:x", "a:1:1:keep", "a/b:1:1", "a:1:1:compact:1", "a:1,delete"] {
         is_refused(&topics(wrong), "NAME:PARTITIONS");
     }
