@@ -2,10 +2,12 @@
 //!
 //! Invariant: a context that leads to another cluster than before says so in the returned text.
 
+use std::path::PathBuf;
+
 use thalweg_operations::failure::Failure;
 
 use super::file::{Context, Contexts};
-use super::owners::Owners;
+use super::owners::{Owner, Owners};
 
 /// The changes that may be made to the user's contexts.
 #[derive(Clone, Copy)]
@@ -42,39 +44,65 @@ pub(crate) struct ClusterContext {
     pub(crate) shares_files: bool,
 }
 
-/// Stores the context under `usual_name`, unless that belongs to another cluster at another address, which may still run. This
-/// cluster then gets a name of its own.
+/// Stores the context under `usual_name`, unless that belongs to another cluster at another address, which still has its data.
+/// This cluster then gets a name of its own.
 pub(crate) fn adopt_for_cluster(
     usual_name: &str,
     context: &Context,
     cluster: &str,
+    data_folders: &[PathBuf],
 ) -> Result<ClusterContext, Failure> {
     let (mut contexts, mut owners) = (Contexts::load()?, Owners::load()?);
-    let former = contexts.contexts.get(usual_name).cloned();
-    let owner = former.as_ref().and_then(|former| owners.cluster(usual_name, former));
-    let (mut name, mut shares_files) = (usual_name.to_owned(), false);
-    let remark = match (&former, owner) {
-        (_, Some(owner)) if owner == cluster => None,
-        (Some(former), Some(owner)) if former.broker != context.broker => {
-            name = format!("{usual_name}-{}", cluster.get(..8).unwrap_or(cluster));
-            shares_files = former.credentials == context.credentials;
-            Some(format!("{usual_name} stays with cluster {owner} at {}", former.broker))
-        }
-        (_, Some(owner)) => {
-            Some(format!("it no longer means cluster {owner}, which had this address"))
-        }
-        (Some(former), None) if former != context => {
-            Some(format!("it replaces the context for {}", former.broker))
-        }
-        (_, None) => None,
-    };
-    contexts.insert(&name, context.clone())?;
-    owners.insert(&name, context, cluster);
+    let new = Owner::new(cluster, context, data_folders);
+    let (mut name, mut shares_files, mut remarks) = (usual_name.to_owned(), false, Vec::new());
+    if let Some(former) = contexts.contexts.get(usual_name)
+        && let Some(owner) = owners.get(usual_name, former)
+        && owner.cluster != cluster
+        && former.broker != context.broker
+        && !owner.is_gone(&new)
+    {
+        name = own_name(usual_name, &new, &contexts, &owners);
+        shares_files = former.credentials == context.credentials;
+        remarks.push(format!(
+            "{usual_name} stays with cluster {} at {}",
+            owner.cluster, former.broker
+        ));
+    }
+    if let Some(former) = contexts.insert(&name, context.clone())? {
+        remarks.extend(match owners.get(&name, &former) {
+            Some(owner) if owner.cluster == cluster => None,
+            Some(owner) => {
+                let reason = if owner.is_gone(&new) {
+                    "whose data is gone"
+                } else {
+                    "which had this address"
+                };
+                Some(format!(
+                    "it is replaced, and no longer means cluster {}, {reason}",
+                    owner.cluster
+                ))
+            }
+            None => (former != *context)
+                .then(|| format!("it replaces the context for {}", former.broker)),
+        });
+    }
+    owners.insert(&name, new);
     let usage = store(contexts, &name, name == usual_name)?;
     owners.save()?;
-    let concerns_other_cluster = remark.is_some();
-    let text = [Some(usage), remark].into_iter().flatten().collect::<Vec<_>>().join("; ");
+    let concerns_other_cluster = !remarks.is_empty();
+    let text = [vec![usage], remarks].concat().join("; ");
     Ok(ClusterContext { text, concerns_other_cluster, shares_files })
+}
+
+/// The name that the cluster has already, or else that of a cluster that is gone, so that contexts do not pile up.
+fn own_name(usual_name: &str, new: &Owner, contexts: &Contexts, owners: &Owners) -> String {
+    let owned =
+        contexts.contexts.iter().filter_map(|(name, it)| Some((name, owners.get(name, it)?)));
+    let usable = owned.filter(|(_, owner)| owner.cluster == new.cluster || owner.is_gone(new));
+    usable.min_by_key(|(_, owner)| owner.cluster != new.cluster).map_or_else(
+        || format!("{usual_name}-{}", new.cluster.get(..8).unwrap_or(&new.cluster)),
+        |(name, _)| name.clone(),
+    )
 }
 
 /// Returns the name, and how commands use the context.

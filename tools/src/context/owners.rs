@@ -3,6 +3,8 @@
 //! The file is separate from that of the contexts, in which earlier releases refuse unknown fields.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use thalweg_operations::failure::Failure;
@@ -16,10 +18,31 @@ const FILE: &str = "clusters.toml";
 pub(super) struct Owners(BTreeMap<String, Owner>);
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Owner {
-    cluster: String,
+pub(super) struct Owner {
+    pub(super) cluster: String,
     /// The context's address at the time. If it differs, the user has replaced the context.
     broker: String,
+    /// The broker's data folders, as absolute paths. Empty if they are unknown.
+    #[serde(default)]
+    folders: Vec<String>,
+}
+
+impl Owner {
+    pub(super) fn new(cluster: &str, context: &Context, folders: &[PathBuf]) -> Self {
+        let absolute = |folder: &PathBuf| Some(folder.canonicalize().ok()?.to_str()?.to_owned());
+        let folders = folders.iter().map(absolute).collect::<Option<_>>().unwrap_or_default();
+        Self { cluster: cluster.to_owned(), broker: context.broker.clone(), folders }
+    }
+
+    /// Whether each data folder is missing, is empty, or now belongs to the cluster of `successor`.
+    pub(super) fn is_gone(&self, successor: &Self) -> bool {
+        let has_no_data = |folder: &String| match std::fs::read_dir(folder) {
+            Ok(mut entries) => entries.next().is_none(),
+            Err(error) => error.kind() == ErrorKind::NotFound,
+        };
+        !self.folders.is_empty()
+            && self.folders.iter().all(|it| successor.folders.contains(it) || has_no_data(it))
+    }
 }
 
 impl Owners {
@@ -31,14 +54,12 @@ impl Owners {
         file::save(FILE, self)
     }
 
-    /// The id of the context's cluster, if it is known.
-    pub(super) fn cluster(&self, name: &str, context: &Context) -> Option<&str> {
-        let owner = self.0.get(name).filter(|owner| owner.broker == context.broker)?;
-        Some(&owner.cluster)
+    /// The context's cluster, if it is known.
+    pub(super) fn get(&self, name: &str, context: &Context) -> Option<&Owner> {
+        self.0.get(name).filter(|owner| owner.broker == context.broker)
     }
 
-    pub(super) fn insert(&mut self, name: &str, context: &Context, cluster: &str) {
-        let owner = Owner { cluster: cluster.to_owned(), broker: context.broker.clone() };
+    pub(super) fn insert(&mut self, name: &str, owner: Owner) {
         self.0.insert(name.to_owned(), owner);
     }
 }

@@ -112,7 +112,12 @@ pub(super) fn introduce(
         let adopted = if native.is_empty() {
             Err(Failure::failed("no listener speaks the protocol of the command line"))
         } else {
-            context::adopt_for_cluster(CONTEXT, &folder.admin_context(&native), cluster)
+            context::adopt_for_cluster(
+                CONTEXT,
+                &folder.admin_context(&native),
+                cluster,
+                &config.data_dirs,
+            )
         };
         // Like the context, the settings for Kafka's tools stay with their cluster.
         if !adopted.as_ref().is_ok_and(|it| it.shares_files) {

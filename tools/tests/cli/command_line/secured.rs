@@ -79,6 +79,30 @@ fn context_never_changes_its_cluster_silently() {
 }
 
 #[test]
+fn context_of_a_cluster_that_is_gone_is_replaced() {
+    let desk = Desk::new();
+    let options = |folder: &str| format!("--secure --data-dir {folder} --listen 127.0.0.1:0");
+    let context_count =
+        || desk.run("context list --output json").good().json().as_array().unwrap().len();
+    assert_eq!(start(&desk, "first", &options("one")).stop(), 0);
+    // The next cluster has the same folder, and then another folder.
+    for folder in ["one", "two"] {
+        std::fs::remove_dir_all(desk.path("one")).unwrap();
+        let mut fresh = start(&desk, &format!("fresh-{folder}"), &options(folder));
+        fresh.log_until("whose data is gone");
+        desk.run("topic create orders --context secure-local").good();
+        assert_eq!((fresh.stop(), context_count()), (0, 1));
+    }
+    // Beside a cluster that stays, fresh clusters share one more context.
+    for name in ["third", "fourth"] {
+        let mut beside = start(&desk, name, &options("three"));
+        beside.log_until("secure-local stays with cluster");
+        assert_eq!((beside.stop(), context_count()), (0, 2));
+        std::fs::remove_dir_all(desk.path("three")).unwrap();
+    }
+}
+
+#[test]
 fn client_id_cannot_forge_a_line_of_the_log() {
     let desk = Desk::new();
     let broker = start(&desk, "broker", "--listen 127.0.0.1:0");
