@@ -63,12 +63,13 @@ impl RegistryArgs {
     }
 }
 
-/// Decodes the records that a command prints, and warns once for each schema that fails or leaves a field raw.
+/// Decodes the records that a command prints, and warns once for each schema that fails, leaves a field raw or
+/// allows two readings.
 pub(crate) struct WarningDecoder {
     decoder: Decoder,
     encoding: Encoding,
     parts: Parts,
-    /// The schemas with a warning, and whether that warning was only about raw fields.
+    /// The schemas with a warning, and whether the part was decoded nevertheless.
     warned: HashSet<(SchemaId, bool)>,
 }
 
@@ -91,7 +92,14 @@ impl WarningDecoder {
         for (name, part) in [("key", &decoded.key), ("value", &decoded.value)] {
             let Some(part) = part else { continue };
             let problem = match (&part.json, part.annotations.raw_fields.first()) {
-                (Ok(_), None) => continue,
+                (Ok(json), None) => {
+                    let Some(other) = &part.annotations.other_reading else { continue };
+                    format!(
+                        "is printed as {json}, but means {other} if Apicurio's serializer has written it; later records \
+                         of schema {} may have two readings too",
+                        part.schema
+                    )
+                }
                 (Err(error @ DecodeError::Unavailable { .. }), _) => {
                     return Err(Failure::failed(printable(&error.to_string())));
                 }

@@ -28,7 +28,7 @@ impl AvroSchema {
     pub(crate) fn decode(&self, payload: &[u8], output: &mut Output) -> Result<(), String> {
         let Self(layout) = self;
         if let Type::Bytes(logical) = layout[layout.root] {
-            return logical.write(whole_bytes(logical, payload), output);
+            return write_whole(logical, payload, output);
         }
         let mut reader = Reader { layout, input: Input(payload), output };
         reader.value(layout.root)?;
@@ -41,12 +41,15 @@ impl AvroSchema {
 
 /// If a whole key or value has the type `bytes`, Confluent's serializers leave out its length, and
 /// Apicurio's write it. Nothing marks the form, so the second counts only where the first cannot.
-fn whole_bytes(logical: Logical, payload: &[u8]) -> &[u8] {
+/// Where both can, the second is noted.
+fn write_whole(logical: Logical, payload: &[u8], output: &mut Output) -> Result<(), String> {
     let mut input = Input(payload);
-    match input.bytes() {
-        Ok(bytes) if input.0.is_empty() && !logical.admits(payload) && logical.admits(bytes) => {
-            bytes
+    let inner = input.bytes().ok().filter(|bytes| input.0.is_empty() && logical.admits(bytes));
+    match inner {
+        Some(bytes) if !logical.admits(payload) => logical.write(bytes, output),
+        _ => {
+            output.note_other_reading(inner.and_then(|bytes| logical.json(bytes)));
+            logical.write(payload, output)
         }
-        _ => payload,
     }
 }

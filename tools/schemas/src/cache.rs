@@ -19,8 +19,15 @@ const BYTES_MAX: usize = 16 * 1024 * 1024;
 const FAILURES_MAX: usize = 1000;
 const FAILURE_LIFETIME: Duration = Duration::from_secs(10);
 
-/// The most requests within the lifetime of a failure for keys that turn out to have no schema.
-const WRONG_GUESSES_MAX: usize = 3;
+/// The keys that share a limit of wrong guesses, so that integer keys do not use up the guesses of other keys.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct KeyKind {
+    /// The hash of the topic's name, if the caller knows it.
+    pub(crate) topic: Option<u64>,
+    pub(crate) value_schema: Option<SchemaId>,
+    /// The logarithm of the id. The ids in integers are mostly far from those that a registry has assigned.
+    pub(crate) magnitude: u32,
+}
 
 #[derive(Default)]
 pub(crate) struct Cache {
@@ -31,9 +38,8 @@ pub(crate) struct Cache {
     /// Kept apart, so that binary values with random ids evict no schema. The key `None` stands
     /// for the whole registry.
     failures: HashMap<Option<SchemaId>, (Instant, DecodeError)>,
-    /// The expiry and the number of wrong guesses, by the schema of the records' values. That
-    /// schema stands for the topic, so that integer keys do not use up the guesses of other topics.
-    wrong_guesses: HashMap<Option<SchemaId>, (Instant, usize)>,
+    /// The expiry and the number of requests for keys that have turned out to have no schema.
+    wrong_guesses: HashMap<KeyKind, (Instant, usize)>,
 }
 
 impl Cache {
@@ -71,18 +77,18 @@ impl Cache {
         self.failures.insert(key, (now + FAILURE_LIFETIME, error));
     }
 
-    /// Whether the registry may be asked for the id in a key that may have no schema.
-    pub(crate) fn may_guess(&self, value_schema: Option<SchemaId>, now: Instant) -> bool {
-        let wrong = self.wrong_guesses.get(&value_schema);
-        wrong.is_none_or(|(expiry, count)| now >= *expiry || *count < WRONG_GUESSES_MAX)
+    /// The number of wrong guesses within the lifetime of a failure.
+    pub(crate) fn wrong_guesses(&self, kind: KeyKind, now: Instant) -> usize {
+        let recent = self.wrong_guesses.get(&kind).filter(|(expiry, _)| now < *expiry);
+        recent.map_or(0, |(_, count)| *count)
     }
 
-    pub(crate) fn insert_wrong_guess(&mut self, value_schema: Option<SchemaId>, now: Instant) {
+    pub(crate) fn insert_wrong_guess(&mut self, kind: KeyKind, now: Instant) {
         self.wrong_guesses.retain(|_, (expiry, _)| now < *expiry);
         if self.wrong_guesses.len() >= FAILURES_MAX {
             self.wrong_guesses.clear();
         }
-        self.wrong_guesses.entry(value_schema).or_insert((now + FAILURE_LIFETIME, 0)).1 += 1;
+        self.wrong_guesses.entry(kind).or_insert((now + FAILURE_LIFETIME, 0)).1 += 1;
     }
 }
 
@@ -107,14 +113,14 @@ mod tests {
     }
 
     #[test]
-    fn wrong_guesses_pause_only_their_own_topic() {
+    fn wrong_guesses_count_for_their_topic_and_expire() {
         let (mut cache, now) = (Cache::default(), Instant::now());
-        for _ in 0..WRONG_GUESSES_MAX {
-            assert!(cache.may_guess(Some(id(1)), now));
-            cache.insert_wrong_guess(Some(id(1)), now);
-        }
-        assert!(!cache.may_guess(Some(id(1)), now) && cache.may_guess(Some(id(2)), now));
-        assert!(cache.may_guess(Some(id(1)), now + FAILURE_LIFETIME));
+        let [own, other] =
+            [1, 2].map(|topic| KeyKind { topic: Some(topic), value_schema: None, magnitude: 0 });
+        cache.insert_wrong_guess(own, now);
+        cache.insert_wrong_guess(own, now);
+        assert_eq!([own, other].map(|kind| cache.wrong_guesses(kind, now)), [2, 0]);
+        assert_eq!(cache.wrong_guesses(own, now + FAILURE_LIFETIME), 0);
     }
 
     #[test]

@@ -1,12 +1,13 @@
 //! Decodes keys and values, and fetches their schemas when they first occur.
 
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use crate::cache::Cache;
+use crate::cache::{Cache, KeyKind};
 use crate::error::DecodeError;
 use crate::framing::{self, SchemaId};
 use crate::output::Annotations;
@@ -16,6 +17,12 @@ use crate::source::SchemaFormat;
 
 /// The longest wait for a schema with all its references.
 const FETCH_MAX: Duration = Duration::from_secs(10);
+
+/// The most requests within the lifetime of a failure for keys of one kind that turn out to have no schema.
+const WRONG_GUESSES_MAX: usize = 3;
+
+/// The same for a search, which is incomplete if it leaves a key untried.
+const SEARCH_WRONG_GUESSES_MAX: usize = 100;
 
 /// A key or value in Confluent's framing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,7 +69,12 @@ impl DecodedRecord {
 /// Turns keys and values into JSON. Clones share their cache. The default has no registry, and
 /// decodes nothing.
 #[derive(Clone, Default)]
-pub struct Decoder(Option<Arc<Shared>>);
+pub struct Decoder {
+    shared: Option<Arc<Shared>>,
+    /// The hash of the topic's name, if it is known.
+    topic: Option<u64>,
+    is_search: bool,
+}
 
 struct Shared {
     registry: Registry,
@@ -78,11 +90,24 @@ impl Decoder {
         let registry = Registry::new(options)?;
         let shared =
             Shared { registry, cache: Mutex::default(), fetching: tokio::sync::Mutex::new(()) };
-        Ok(Self(Some(Arc::new(shared))))
+        Ok(Self { shared: Some(Arc::new(shared)), ..Self::default() })
+    }
+
+    /// A clone for the records of one topic, whose keys do not suffer from the integer keys of other topics.
+    #[must_use]
+    pub fn for_topic(&self, topic: &str) -> Self {
+        let topic = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(topic));
+        Self { topic, ..self.clone() }
+    }
+
+    /// The same for a search. It tries more keys, and reports the others as [`DecodeError::NotTried`].
+    #[must_use]
+    pub fn for_search(&self, topic: &str) -> Self {
+        Self { is_search: true, ..self.for_topic(topic) }
     }
 
     pub const fn has_registry(&self) -> bool {
-        self.0.is_some()
+        self.shared.is_some()
     }
 
     /// Decodes the key and the value of a record; see [`Self::key`] and [`Self::decode`].
@@ -101,13 +126,21 @@ impl Decoder {
         if !framing::may_be_coincidence(key) {
             return self.decode(key).await;
         }
-        let (shared, id) = (self.0.as_ref()?, framing::schema_id(key)?);
+        let (shared, id) = (self.shared.as_ref()?, framing::schema_id(key)?);
         let value_schema = value.and_then(framing::schema_id);
-        // The ids in integer values differ from record to record, and so stand for no topic.
-        let topic = value_schema.filter(|_| !value.is_some_and(framing::may_be_coincidence));
+        let kind = KeyKind {
+            topic: self.topic,
+            // The ids in integer values differ from record to record.
+            value_schema: value_schema.filter(|_| !value.is_some_and(framing::may_be_coincidence)),
+            magnitude: id.get().ilog2(),
+        };
+        let must_know = self.is_search && !id.is_unlikely();
+        let guesses_max = if must_know { SEARCH_WRONG_GUESSES_MAX } else { WRONG_GUESSES_MAX };
         let is_guess = shared.cached(id).is_none();
-        if is_guess && !shared.cache().may_guess(topic, Instant::now()) {
-            return None;
+        if is_guess && shared.cache().wrong_guesses(kind, Instant::now()) >= guesses_max {
+            let (json, annotations) =
+                (Err(DecodeError::NotTried { schema: id }), Annotations::default());
+            return must_know.then_some(Decoded { schema: id, format: None, json, annotations });
         }
         let decoded = self.decode(key).await?;
         let Annotations { type_name, raw_fields, .. } = &decoded.annotations;
@@ -118,7 +151,7 @@ impl Decoder {
             Err(error) => matches!(error, DecodeError::Unavailable { .. }),
         };
         if is_guess && !has_schema {
-            shared.cache().insert_wrong_guess(topic, Instant::now());
+            shared.cache().insert_wrong_guess(kind, Instant::now());
         }
         has_schema.then_some(decoded)
     }
@@ -126,7 +159,7 @@ impl Decoder {
     /// Returns `None` without a registry, and for bytes that are not in Confluent's framing. Waits
     /// for the registry only if the schema is not cached and has not just failed.
     pub async fn decode(&self, bytes: &[u8]) -> Option<Decoded> {
-        let shared = self.0.as_ref()?;
+        let shared = self.shared.as_ref()?;
         let (id, payload) = framing::split(bytes)?;
         // A long run of records must not keep the other tasks of the thread waiting.
         tokio::task::yield_now().await;
@@ -145,7 +178,7 @@ impl Decoder {
 
 impl fmt::Debug for Decoder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Decoder").field(&self.0.as_ref().map(|it| &it.registry.url)).finish()
+        f.debug_tuple("Decoder").field(&self.shared.as_ref().map(|it| &it.registry.url)).finish()
     }
 }
 

@@ -17,6 +17,12 @@ pub enum DecodeError {
     BadSchema { schema: SchemaId, cause: String },
     #[error("cannot decode with schema {schema}: {cause}")]
     BadPayload { schema: SchemaId, cause: String },
+    /// Only for a search, which must not take such a key for a mismatch.
+    #[error(
+        "schema {schema} was not requested, because many similar keys were integers without a schema; \
+         search for such a key by its bytes, in Base64"
+    )]
+    NotTried { schema: SchemaId },
 }
 
 /// A library's message, shortened.

@@ -18,6 +18,10 @@ impl SchemaId {
     pub const fn get(self) -> u32 {
         self.0
     }
+
+    pub(crate) const fn is_unlikely(self) -> bool {
+        self.0 >= UNLIKELY_ID_MIN
+    }
 }
 
 impl fmt::Display for SchemaId {
@@ -34,7 +38,7 @@ pub fn schema_id(bytes: &[u8]) -> Option<SchemaId> {
 /// Whether the bytes may well resemble the framing by chance: as each 64-bit integer from 2^24 to
 /// 2^55 does, and a binary UUID that begins with a zero.
 pub fn may_be_coincidence(bytes: &[u8]) -> bool {
-    schema_id(bytes).is_some_and(|id| bytes.len() == size_of::<i64>() || id.0 >= UNLIKELY_ID_MIN)
+    schema_id(bytes).is_some_and(|id| bytes.len() == size_of::<i64>() || id.is_unlikely())
 }
 
 /// The schema id and the payload. Registries count from 1, so a small 64-bit integer, which is a

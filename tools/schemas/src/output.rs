@@ -29,6 +29,8 @@ pub struct Annotations {
     pub branches: Vec<(String, String)>,
     /// The paths of the values that do not fit their type, and so are shown raw.
     pub raw_fields: Vec<String>,
+    /// The JSON of a whole Avro decimal if it is also valid with a length, as Apicurio writes it.
+    pub other_reading: Option<String>,
 }
 
 /// Writes one line of JSON, and fails at a limit.
@@ -179,6 +181,10 @@ impl Output {
             self.branch_bytes += self.path.len() + name.len();
             self.annotations.branches.push((self.full_path(), name.to_owned()));
         }
+    }
+
+    pub(crate) fn note_other_reading(&mut self, json: Option<String>) {
+        self.annotations.other_reading = json;
     }
 
     /// Notes that the current value does not fit its type.

@@ -25,9 +25,10 @@ pub(super) struct DecodingFilter {
 
 impl DecodingFilter {
     /// `None` if the brokers can run the whole filter.
-    pub(super) fn new(decoder: &Decoder, filter: &RecordFilter) -> Option<Arc<Self>> {
+    pub(super) fn new(request: &FindRequest, filter: &RecordFilter) -> Option<Arc<Self>> {
+        let decoder = &request.decoder;
         (decoder.has_registry() && (filter.tests_values() || filter.decodes_key)).then(|| {
-            let (decoder, filter) = (decoder.clone(), filter.clone());
+            let (decoder, filter) = (decoder.for_search(&request.topic), filter.clone());
             Arc::new(Self { decoder, filter, undecoded: Mutex::default() })
         })
     }

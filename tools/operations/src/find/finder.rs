@@ -51,7 +51,7 @@ impl Finder {
     pub async fn start(client: &Client, request: &FindRequest) -> Result<Self, Failure> {
         let topic = TopicName::new(&request.topic).map_err(ConfigError::from)?;
         let mut filter = request.filter();
-        let decoding = DecodingFilter::new(&request.decoder, &filter);
+        let decoding = DecodingFilter::new(request, &filter);
         let search = match decoding.clone() {
             Some(decoding) => {
                 if let Some(text) = request.key_text()

@@ -52,7 +52,10 @@ impl Encoding {
         }
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
         DecodedRecord {
-            key: decoder.key(key.filter(|_| parts.key).unwrap_or_default(), value).await,
+            key: decoder
+                .for_topic(record.topic.as_str())
+                .key(key.filter(|_| parts.key).unwrap_or_default(), value)
+                .await,
             value: decoder.decode(value.filter(|_| parts.value).unwrap_or_default()).await,
         }
     }
@@ -104,11 +107,15 @@ struct RecordSchema {
     /// The paths of the values that do not fit their type, and so are shown raw.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     raw_fields: Vec<String>,
+    /// The text of the JSON if Apicurio's serializer has written this Avro decimal. The bytes allow both readings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_reading: Option<String>,
 }
 
 impl From<&Decoded> for RecordSchema {
     fn from(decoded: &Decoded) -> Self {
-        let Annotations { type_name, branches, raw_fields } = decoded.annotations.clone();
+        let Annotations { type_name, branches, raw_fields, other_reading } =
+            decoded.annotations.clone();
         Self {
             id: decoded.schema.get(),
             format: decoded.format.map(SchemaFormat::name),
@@ -116,6 +123,7 @@ impl From<&Decoded> for RecordSchema {
             type_name,
             branches: branches.into_iter().collect(),
             raw_fields,
+            other_reading,
         }
     }
 }

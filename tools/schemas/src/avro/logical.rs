@@ -64,7 +64,7 @@ impl Logical {
         output.bytes(bytes)
     }
 
-    fn json(self, bytes: &[u8]) -> Option<String> {
+    pub(super) fn json(self, bytes: &[u8]) -> Option<String> {
         match self {
             Self::None => None,
             Self::Decimal { scale, .. } => Some(decimal(unscaled(bytes)?, scale)),

@@ -48,13 +48,16 @@ impl Form {
 
 fn timestamp(fields: &Fields<'_>) -> Option<String> {
     let (seconds, nanos) = seconds_and_nanos(fields)?;
-    TIMESTAMP_SECONDS.contains(&seconds).then(|| Timestamp { seconds, nanos }.to_string())
+    let is_valid = TIMESTAMP_SECONDS.contains(&seconds)
+        && u32::try_from(nanos).is_ok_and(|it| it <= NANOS_MAX);
+    is_valid.then(|| Timestamp { seconds, nanos }.to_string())
 }
 
 fn duration(fields: &Fields<'_>) -> Option<String> {
     let (seconds, nanos) = seconds_and_nanos(fields)?;
-    let is_valid =
-        seconds.unsigned_abs() <= DURATION_SECONDS_MAX && nanos.unsigned_abs() <= NANOS_MAX;
+    let is_valid = seconds.unsigned_abs() <= DURATION_SECONDS_MAX
+        && nanos.unsigned_abs() <= NANOS_MAX
+        && seconds.signum() * i64::from(nanos) >= 0;
     is_valid.then(|| Duration { seconds, nanos }.to_string())
 }
 

@@ -174,6 +174,21 @@ async fn whole_decimal_has_no_length() {
 }
 
 #[tokio::test]
+async fn whole_decimal_with_two_readings_names_the_other() {
+    let decimal = r#"{"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}"#;
+    let setup = Setup::new("AVRO", &[decimal]);
+    let cases: [(&[u8], _, _); 3] = [
+        (&[4, 2, 5], "2626.61", Some("5.17")),
+        (&[2, 5], "5.17", Some("0.05")),
+        (&[4, 0xd2], "12.34", None),
+    ];
+    for (payload, shown, other) in cases {
+        assert_eq!(setup.json(1, payload).await, shown);
+        assert_eq!(setup.annotations(1, payload).await.other_reading.as_deref(), other);
+    }
+}
+
+#[tokio::test]
 async fn odd_fields_are_raw_and_spoil_nothing() {
     let schema = r#"{"type": "record", "name": "R", "fields": [
         {"name": "names", "type": {"type": "array", "items": "string"}},

@@ -1,6 +1,7 @@
 //! Keys that only resemble the framing.
 
 use thalweg_harness::schemas::{avro_bytes, avro_long, framed};
+use thalweg_schemas::DecodeError;
 
 use crate::support::Setup;
 
@@ -39,4 +40,39 @@ async fn doubtful_key_reports_an_unavailable_registry() {
     let setup = Setup::new("AVRO", &[]);
     setup.registry.respond("/schemas/ids/1", 503, "");
     assert!(setup.decoder.key(&framed(1, b"abc"), None).await.unwrap().json.is_err());
+}
+
+#[tokio::test]
+async fn integer_keys_spoil_no_other_topic() {
+    let setup = Setup::new("AVRO", &[r#""string""#]);
+    setup.registry.add(100, "AVRO", r#""string""#);
+    let numbers = setup.decoder.for_topic("numbers");
+    for id in 101..110 {
+        assert_eq!(numbers.key(&framed(id, b"abc"), Some(b"{}")).await, None);
+    }
+    // An id of another magnitude is tried even in the same topic.
+    for (decoder, id) in [(setup.decoder.for_topic("countries"), 100), (numbers, 1)] {
+        let record = decoder.record(Some(&framed(id, &avro_bytes("de"))), Some(b"{}")).await;
+        assert_eq!(record.key_json(), Some(r#""de""#));
+    }
+}
+
+#[tokio::test]
+async fn search_decodes_a_key_or_reports_it() {
+    let setup = Setup::new("AVRO", &[]);
+    setup.registry.add(1 << 20, "AVRO", r#""string""#);
+    let search = setup.decoder.for_search("mixed");
+    let mut integers = ((1 << 20) + 1..1 << 21).map(|id| framed(id, b"abc"));
+    for key in integers.by_ref().take(10) {
+        assert_eq!(search.key(&key, None).await, None);
+    }
+    let key = search.key(&framed(1 << 20, &avro_bytes("de")), None).await;
+    assert_eq!(key.unwrap().json.unwrap(), r#""de""#);
+    for key in integers.take(2000) {
+        if let Some(untried) = search.key(&key, None).await {
+            assert!(matches!(untried.json, Err(DecodeError::NotTried { .. })), "{untried:?}");
+            return;
+        }
+    }
+    panic!("no key was reported as not tried");
 }

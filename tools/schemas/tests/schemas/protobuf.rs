@@ -197,3 +197,18 @@ async fn odd_fields_are_raw_and_spoil_nothing() {
     let raw_fields = setup.annotations(1, &payload).await.raw_fields;
     assert_eq!(raw_fields, [".name", ".at", ".any.value", ".broken", ".count", ".7[0]", ".7[1]"]);
 }
+
+#[tokio::test]
+async fn nanos_out_of_range_are_raw() {
+    let schema = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto';
+        import 'google/protobuf/duration.proto';
+        message V { optional google.protobuf.Timestamp at = 1; optional google.protobuf.Duration took = 2; }";
+    let setup = Setup::new("PROTOBUF", &[schema]);
+    for (number, path, nanos) in [(1, ".at", 1_000_000_000_i64), (1, ".at", -1), (2, ".took", -1)] {
+        let time = [vec![8, 1, 16], varint(nanos.cast_unsigned())].concat();
+        let payload = [vec![0], field(number, time)].concat();
+        let json = setup.json(1, &payload).await;
+        assert!(json.contains(&format!(r#"{{"seconds":1,"nanos":{nanos}}}"#)), "{json}");
+        assert_eq!(setup.annotations(1, &payload).await.raw_fields, [path]);
+    }
+}

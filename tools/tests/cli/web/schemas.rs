@@ -166,7 +166,9 @@ fn types_and_raw_fields_are_named_by_every_tool() {
     let schema = &records[0]["value_schema"];
     assert_eq!(schema["branches"], json!({".event": "shop.Deleted"}));
     assert_eq!(schema["raw_fields"], json!([".event.by"]));
-    assert_eq!(names(schema), documented("key_schema, value_schema"));
+    let mut documented = documented("key_schema, value_schema");
+    assert!(documented.remove("other_reading"));
+    assert_eq!(names(schema), documented);
     let hit = setup.decoding("find orders --contains Zo").good().stdout;
     assert!(hit.contains("type   shop.Deleted at .event"), "{hit}");
 
@@ -175,6 +177,33 @@ fn types_and_raw_fields_are_named_by_every_tool() {
     assert!(page.contains("shop.Deleted") && page.contains("are shown raw"), "{page}");
     let rows = http.get("/topics/orders").good().text();
     assert!(rows.contains(r#"<span class="type-name">Deleted "#), "{rows}");
+}
+
+#[test]
+fn other_reading_of_a_decimal_is_named_by_every_tool() {
+    let setup = Setup::new(&[framed(3, &[4, 2, 5])]);
+    let decimal = r#"{"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}"#;
+    setup.registry.add(3, "AVRO", decimal);
+    let ran = setup.decoding("consume orders --format json").good();
+    assert!(ran.stderr.contains("is printed as 2626.61, but means 5.17"), "{ran:?}");
+    assert_eq!(ran.json_lines()[0]["value_schema"]["other_reading"], "5.17");
+    for path in ["/topics/orders", "/topics/orders/0/0"] {
+        let page = Http::of(&setup.broker).get(path).good().text();
+        assert!(page.contains("5.17") && page.contains("Apicurio"), "{page}");
+    }
+}
+
+#[test]
+fn key_with_a_schema_is_found_among_integer_keys() {
+    let setup = Setup::new(&[order(1, "a")]);
+    setup.registry.add(100, "AVRO", r#""string""#);
+    let integers = |ids: std::ops::Range<u32>| ids.map(|id| framed(id, b"abc"));
+    let keys = integers(101..110).chain([framed(100, &avro_bytes("de"))]).chain(integers(110..119));
+    let line = |key| json!({"key_base64": STANDARD.encode(key), "value": "plain"}).to_string();
+    setup.publish("mixed", &keys.map(line).collect::<Vec<_>>().join("\n"));
+    let (hits, end) =
+        result(setup.decoding("find mixed --key de --output json").good().json_lines());
+    assert_eq!((hits, &end["complete"]), (vec![9], &json!(true)));
 }
 
 #[test]

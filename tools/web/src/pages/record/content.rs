@@ -72,6 +72,9 @@ impl<'a> Content<'a> {
                     @if let Some(annotations) = self.annotations() { (type_label(annotations)) }
                     @if is_json { (json::line(start)) } @else { (ui::name(start)) }
                     @if start.len() < text.len() { "…" }
+                    @if let Some(other) = self.annotations().and_then(|it| it.other_reading.as_ref()) {
+                        " " span.absent { "or " (beginning(other, PREVIEW_BYTES_MAX)) " if written by Apicurio" }
+                    }
                 }
             }
             (Some(bytes), None) => {
@@ -121,7 +124,7 @@ impl<'a> Content<'a> {
     fn schema_notice(self) -> Markup {
         match (self.decoded.map(|it| &it.json), self.schema()) {
             (Some(Err(error)), _) => ui::notice(Tone::Warn, &ui::prose(&error.to_string())),
-            (Some(Ok(_)), _) => self.annotations().map(raw_notice).unwrap_or_default(),
+            (Some(Ok(_)), _) => self.annotations().map(decoding_notice).unwrap_or_default(),
             (None, Some(schema)) => {
                 let hint = format!(
                     "These bytes seem to be written with schema {schema}. To see them as JSON, \
@@ -160,12 +163,18 @@ fn types(annotations: &Annotations) -> Markup {
     }
 }
 
-fn raw_notice(annotations: &Annotations) -> Markup {
+fn decoding_notice(annotations: &Annotations) -> Markup {
     let paths = annotations.raw_fields.join(", ");
     html! {
         @if !paths.is_empty() {
             (ui::notice(Tone::Warn, &html! {
                 "These fields do not fit the schema, and are shown raw: " code { (ui::name(&paths)) }
+            }))
+        }
+        @if let Some(other) = &annotations.other_reading {
+            (ui::notice(Tone::Warn, &html! {
+                "These bytes are shown as Confluent's serializers mean them. If Apicurio's serializer has written them, they mean "
+                code { (other) } "."
             }))
         }
     }

@@ -103,7 +103,8 @@ async fn body(
     isolation: Isolation,
     groups: &GroupOffsets,
 ) -> Markup {
-    let decoded = viewer.decoder.record(record.key.as_deref(), record.value.as_deref()).await;
+    let decoder = viewer.decoder.for_topic(record.topic.as_str());
+    let decoded = decoder.record(record.key.as_deref(), record.value.as_deref()).await;
     let key = Content::new(record.key.as_deref(), decoded.key.as_ref());
     let value = Content::new(record.value.as_deref(), decoded.value.as_ref());
     let part = |title: &str, id: &str, content: Content<'_>| {

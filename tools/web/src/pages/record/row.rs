@@ -54,7 +54,7 @@ impl Table {
         groups: Option<&[GroupPosition]>,
     ) -> Markup {
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
-        let decoded = self.decoder.record(key, value).await;
+        let decoded = self.decoder.for_topic(record.topic.as_str()).record(key, value).await;
         let document = decoded.value_json().map(str::as_bytes).or(value).unwrap_or_default();
         let (partition, offset) = (record.partition.get(), record.offset.get());
         let place = Place { partition, offset };
