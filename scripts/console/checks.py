@@ -140,6 +140,9 @@ def copy_keeps_its_partition_and_asks_about_a_schema(scene: Scene) -> None:
     browser.fill("#publish-value", "e30=")
     with scene.refused(409), browser.loading():
         browser.click("#publish-submit")
+    browser.fill("#publish-key", "b")
+    expect("the partition for another key after a refusal", partition(), "")
+    browser.fill("#publish-key", "a")
     browser.click("#publish-without-schema")
     with browser.loading():
         browser.click("#publish-submit")

@@ -52,7 +52,7 @@ fn setting_needs_its_unit_and_asks_before_it_deletes() {
         http.form(path, &[("key", key), ("value", value)]).failed(400, &["with its unit"]);
     }
     let created = http.form("/new-topic", &[("name", "new"), ("configs", "retention.ms=7")]);
-    created.failed(400, &["the unit is missing"]);
+    created.failed(400, &["the unit is missing", "retention.ms=VALUE"]);
     let shorter = [("key", "retention.ms"), ("value", "2 hours")];
     let question = text(&http.form(path, &shorter).good().text(), "losses");
     assert!(question.contains("with 3 records, keeps records for only 2h"), "{question}");

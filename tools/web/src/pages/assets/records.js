@@ -220,12 +220,16 @@ function followCommand(form) {
 /** Offers a copy's partition only for its key: another key belongs elsewhere. @param {HTMLInputElement} partition */
 function tiePartitionToKey(partition) {
   const key = child(document, "#publish-key", HTMLInputElement);
-  let isChosen = !new URLSearchParams(location.search).has("copy");
+  const originalKey = child(document, "#publish-original-key", HTMLInputElement).value;
+  const originalPartition = child(document, "#publish-original-partition", HTMLInputElement).value;
+  const offered = () => (key.value === originalKey ? originalPartition : "");
+  // A refused form comes back with the partition that the user has chosen.
+  let isChosen = partition.value !== offered();
   partition.addEventListener("input", () => {
     isChosen = true;
   });
   key.addEventListener("input", () => {
-    if (!isChosen) partition.value = key.value === key.defaultValue ? partition.defaultValue : "";
+    if (!isChosen) partition.value = offered();
   });
 }
 

@@ -65,6 +65,15 @@ fn setting(line: &str) -> Result<(String, String), HttpError> {
     Ok((key, value))
 }
 
+/// A line as the value of `--config`. A refused value becomes a placeholder, because the command would take a number
+/// without a unit.
+fn printed(line: &str) -> String {
+    match setting(line) {
+        Ok((key, value)) => format!("{key}={value}"),
+        Err(_) => format!("{}=VALUE", line.split_once('=').map_or(line, |(key, _)| key).trim()),
+    }
+}
+
 impl NewTopic {
     /// Returns the warnings.
     async fn create(&self, viewer: &Viewer) -> Result<Vec<String>, HttpError> {
@@ -84,8 +93,7 @@ impl NewTopic {
         let command = CommandLine::new("topic create", name)
             .option("--partitions", self.partitions.trim())
             .option("--replication-factor", self.replication_factor.trim());
-        let settings = form::lines(&self.configs).filter_map(|line| setting(line).ok());
-        settings.fold(command, |it, (key, value)| it.option("--config", &format!("{key}={value}")))
+        form::lines(&self.configs).fold(command, |it, line| it.option("--config", &printed(line)))
     }
 
     fn page(&self, viewer: &Viewer, error: Option<&HttpError>) -> Response {

@@ -34,6 +34,9 @@ pub(super) struct Fields {
     headers_encoding: Option<Encoding>,
     /// The user's answer to the warning that the topic's records have a schema.
     pub(super) without_schema: bool,
+    /// The key and the partition of the record that is copied. The partition is empty if the form holds no copy.
+    pub(super) original_key: String,
+    pub(super) original_partition: String,
 }
 
 /// Text if a field keeps all of these parts unchanged. It keeps only the control characters in `controls`.
@@ -73,8 +76,11 @@ impl Fields {
             Some(value) => format!("{}={}", header.key_text(), encode(value, headers_encoding)),
             None => header.key_text().into_owned(),
         });
+        let key = encode(key.unwrap_or_default(), key_encoding);
         Self {
-            key: encode(key.unwrap_or_default(), key_encoding),
+            original_key: key.clone(),
+            original_partition: record.partition.to_string(),
+            key,
             value: encode(value.unwrap_or_default(), encoding),
             tombstone: value.is_none(),
             headers: headers.collect::<Vec<_>>().join("\n"),

@@ -125,6 +125,8 @@ fn page(viewer: &Viewer, topic: &str, fields: &Fields, notice: &Markup) -> Respo
     let body = html! {
         form #publish-form .form method="post" action={ (href) "/publish" } data-command={ (href) "/publish/command" } {
             (notice)
+            input #publish-original-key type="hidden" name="original_key" value=(fields.original_key);
+            input #publish-original-partition type="hidden" name="original_partition" value=(fields.original_partition);
             label.field {
                 span { "Key" }
                 input #publish-key .mono name="key" value=(fields.key) placeholder="none" autocomplete="off";
