@@ -33,11 +33,13 @@ const HTTP_FORMS: &[(&str, &str)] = &[
 ];
 
 /// The options that describe the input of `produce`.
-const INPUT_FORMS: [(&str, &str); 7] = [
+const INPUT_FORMS: [(&str, &str); 9] = [
     ("`--format csv`", "`format=csv`"),
     ("`--format bytes`", "`format=bytes`"),
     ("`--format json`", "`format=json`"),
     ("`--key-field`", "`key_field`"),
+    ("`--keep-partitions`", "`keep_partitions`"),
+    ("and `--partition` exclude", "and `partition` exclude"),
     ("`--csv-separator`", "`csv_separator`"),
     ("`--csv-columns`", "`csv_columns`"),
     ("`--csv-skip-lines`", "`csv_skip_lines`"),

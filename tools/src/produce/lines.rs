@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use thalweg_operations::failure::Failure;
-use thalweg_operations::publish::{Format, SAMPLE_LINES, Shape, doubt_about_lines};
+use thalweg_operations::publish::{Format, SAMPLE_LINES, Shape, TopicRules, doubt_about_lines};
 use thalweg_operations::text::{STANDARD_INPUT, decoded, name};
 use tokio::sync::mpsc;
 
@@ -70,7 +70,11 @@ impl Input {
     ///
     /// Opens all files first, so that a misspelt name is reported before anything is sent. With `Format::Bytes`, any bytes
     /// pass through unchanged between the line ends.
-    pub(super) fn read(files: &[PathBuf], shape: &Shape) -> Result<Self, Failure> {
+    pub(super) fn read(
+        files: &[PathBuf],
+        shape: &Shape,
+        rules: TopicRules,
+    ) -> Result<Self, Failure> {
         let standard_input = [PathBuf::from("-")];
         let files = if files.is_empty() { &standard_input } else { files };
         let sources = files.iter().map(|file| open(file)).collect::<Result<Vec<_>, _>>()?;
@@ -80,7 +84,7 @@ impl Input {
         let reader = Reader { pieces: sender, reading: Arc::clone(&reading), shape: shape.clone() };
         let named = names.clone();
         let read = move || {
-            if let Err((name, error)) = reader.read_all(&sources, &named)
+            if let Err((name, error)) = reader.read_all(&sources, &named, rules)
                 && !Stopped::is_cause_of(&error)
             {
                 let failure = Failure::failed(format!("cannot read {name}: {error}"));
@@ -143,13 +147,14 @@ impl Reader {
         &self,
         files: &[File],
         names: &'a [String],
+        rules: TopicRules,
     ) -> Result<(), (&'a String, io::Error)> {
         let is_csv = self.shape.format == Format::Csv;
         for (file, name) in
             files.iter().zip(names).filter(|(file, _)| is_csv && rows::is_regular(file))
         {
             let checked =
-                self.source(file).and_then(|source| rows::check(file, source, &self.shape));
+                self.source(file).and_then(|source| rows::check(file, source, &self.shape, rules));
             checked.map_err(|error| (name, error))?;
         }
         for (index, (file, name)) in files.iter().zip(names).enumerate() {

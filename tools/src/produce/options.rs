@@ -12,7 +12,7 @@ use thalweg_client::{
 };
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::publish::{self, FieldPath, Format, KeySource, Shape};
+use thalweg_operations::publish::{self, FieldPath, Format, KeySource, Shape, TopicRules};
 use thalweg_operations::text::{self, CsvOptions};
 use thalweg_operations::values;
 
@@ -20,15 +20,12 @@ use super::lines::{Input, total_bytes};
 use super::progress::{Audience, Progress};
 use super::run::Run;
 use super::summary::Summary;
-use super::timeout::TimeoutSource;
+use super::timeout::{Reminder, TimeoutSource};
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
 use crate::signals::EndSignals;
-
-/// Long enough for a restart of the broker.
-const DELIVERY_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Options of `thalweg produce`.
 #[derive(Debug, Args)]
@@ -88,6 +85,10 @@ pub(crate) struct ProduceArgs {
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
     partition: Option<i32>,
 
+    /// With --format json, publish each record to the partition that its line names
+    #[arg(long)]
+    keep_partitions: bool,
+
     /// When a record counts as delivered
     #[arg(short, long, value_enum, default_value = "all")]
     acks: AcksName,
@@ -104,10 +105,9 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "SIZE", value_parser = values::bytes)]
     batch_bytes: Option<usize>,
 
-    /// Time limit for the delivery of a record, including all retries and a restart of the broker (default: --timeout if
-    /// that is given, or else 2min)
-    #[arg(long, value_name = "TIME", value_parser = crate::wait::parse)]
-    delivery_timeout: Option<Duration>,
+    /// Time limit for the delivery of a record, including all retries and a restart of the broker
+    #[arg(long, value_name = "TIME", default_value = "2min", value_parser = crate::wait::parse)]
+    delivery_timeout: Duration,
 
     /// Publish all lines or none, in one transaction with this transactional id; fences any other producer with the id
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
@@ -186,13 +186,14 @@ impl ProduceArgs {
         // Check first, so that an unreachable broker or an unknown topic is reported at once.
         let described = client.admin().describe_topic(&self.topic).await?;
         let signals = EndSignals::watch()?;
-        let input = Input::read(&self.files, &shape)?;
+        let rules = TopicRules::new(&described, self.is_compressed());
+        let input = Input::read(&self.files, &shape, rules)?;
         let (builder, topic) = (self.producer(&client, &described), self.topic.as_str());
         let Some(id) = &self.transaction else {
             let mut producer = builder.build().await?;
             let progress = self.progress(Some(producer.clone()), console);
             let started = Started::now();
-            let mut run = Run::new(&shape, input, &mut producer, progress);
+            let mut run = Run::new(&shape, rules, input, &mut producer, progress);
             let result = run.all(signals).await;
             let counts = run.end();
             let summary =
@@ -204,7 +205,8 @@ impl ProduceArgs {
         let mut producer = builder.transactional(id).await?;
         let mut transaction = producer.begin().await?;
         let started = Started::now();
-        let mut run = Run::new(&shape, input, &mut transaction, self.progress(None, console));
+        let mut run =
+            Run::new(&shape, rules, input, &mut transaction, self.progress(None, console));
         let result = run.all(signals).await;
         let counts = run.end();
         if result.is_err() {
@@ -228,7 +230,9 @@ impl ProduceArgs {
         if audience == Audience::Typing {
             console.note("type a record and press Enter; Ctrl-D ends");
         }
-        Progress::new(total_bytes(&self.files), audience, producer)
+        let reminder = Reminder::new(self.connect.timeout, self.delivery_timeout);
+        let reminder = self.timeout_source.is_given.then_some(reminder);
+        Progress::new(total_bytes(&self.files), audience, producer, reminder)
     }
 
     /// Whether the records are typed on a terminal.
@@ -237,18 +241,19 @@ impl ProduceArgs {
         reads_input && std::io::stdin().is_terminal()
     }
 
+    const fn is_compressed(&self) -> bool {
+        !matches!(self.compression, CompressionName::None)
+    }
+
     fn producer(&self, client: &Client, topic: &DescribedTopic) -> ProducerBuilder {
-        let timeout = self.timeout_source.is_given.then_some(self.connect.timeout);
-        let delivery_timeout = self.delivery_timeout.or(timeout).unwrap_or(DELIVERY_TIMEOUT);
-        let is_compressed = !matches!(self.compression, CompressionName::None);
         let mut builder = client
             .producer()
             .acks(self.acks.into())
             .compression(self.compression.into())
-            .record_bytes_max(publish::record_bytes_max(topic, is_compressed))
-            .delivery_timeout(delivery_timeout)
+            .record_bytes_max(publish::record_bytes_max(topic, self.is_compressed()))
+            .delivery_timeout(self.delivery_timeout)
             // While the broker is down, the producer's memory is full. Wait for free memory as long as for a delivery.
-            .send_timeout(delivery_timeout);
+            .send_timeout(self.delivery_timeout);
         if let Some(linger) = self.linger {
             builder = builder.linger(linger);
         }
@@ -277,6 +282,7 @@ impl ProduceArgs {
             timestamp_field: self.timestamp_field.clone(),
             headers: self.headers.clone(),
             partition: self.partition,
+            keeps_partitions: self.keep_partitions,
         };
         shape.check()?;
         Ok(shape)

@@ -9,6 +9,8 @@ use thalweg_operations::clock::Started;
 use thalweg_operations::values;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
+use super::piece::LinePosition;
+use super::timeout::Reminder;
 use crate::stderr;
 
 /// The interval between two checks of the number of delivered records.
@@ -41,11 +43,18 @@ pub(super) struct Progress {
     still: Started,
     /// The time without a delivery at which the next message is due.
     tell_after: Duration,
+    /// `None` without a given `--timeout`, and after its note.
+    reminder: Option<Reminder>,
 }
 
 impl Progress {
     /// Starts the display. `bytes` is the total size of the input, if it is known.
-    pub(super) fn new(bytes: Option<u64>, audience: Audience, producer: Option<Producer>) -> Self {
+    pub(super) fn new(
+        bytes: Option<u64>,
+        audience: Audience,
+        producer: Option<Producer>,
+        reminder: Option<Reminder>,
+    ) -> Self {
         const KNOWN: &str = "{wide_bar} {percent:>3}%  {binary_bytes_per_sec}  {msg}  {eta} left";
         const UNKNOWN: &str = "{spinner} {binary_bytes}  {binary_bytes_per_sec}  {msg}";
         let (bar, template) = match bytes {
@@ -59,7 +68,7 @@ impl Progress {
         let mut looks = interval(LOOK);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (still, tell_after) = (Started::now(), PATIENCE);
-        Self { audience, bar, producer, looks, delivered: 0, still, tell_after }
+        Self { audience, bar, producer, looks, delivered: 0, still, tell_after, reminder }
     }
 
     /// Adds to the number of bytes read.
@@ -74,19 +83,27 @@ impl Progress {
         }
     }
 
-    /// Awaits `waiting`, and meanwhile updates the display.
-    pub(super) async fn during<T>(&mut self, waiting: impl Future<Output = T>) -> T {
+    /// Awaits `waiting`, and meanwhile updates the display. `oldest` is the first record without a receipt.
+    pub(super) async fn during<T>(
+        &mut self,
+        oldest: Option<LinePosition>,
+        waiting: impl Future<Output = T>,
+    ) -> T {
         let mut waiting = pin!(waiting);
         loop {
             tokio::select! {
                 biased;
                 done = &mut waiting => return done,
-                _ = self.looks.tick() => self.look(),
+                _ = self.looks.tick() => self.look(oldest),
             }
         }
     }
 
-    fn look(&mut self) {
+    fn look(&mut self, oldest: Option<LinePosition>) {
+        if let Some(note) = self.reminder.as_mut().and_then(|it| it.look(oldest)) {
+            self.reminder = None;
+            self.note(&note);
+        }
         let Some(producer) = &self.producer else { return };
         let stats = producer.stats();
         self.bar.set_message(message(&stats));

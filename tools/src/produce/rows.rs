@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
-use thalweg_operations::publish::{JsonRow, Shape, Table};
+use thalweg_operations::publish::{JsonRow, Shape, Table, TopicRules};
 use thalweg_operations::text::decoded;
 
 use super::piece::{LinePosition, Piece, READ_BYTES};
@@ -19,18 +19,21 @@ pub(super) fn open(source: Box<dyn Read + Send>, shape: &Shape) -> io::Result<Ta
     Table::open(BufReader::with_capacity(READ_BYTES, decoded(source)?), &shape.csv)
 }
 
-/// Finds a malformed row of a regular file before any row is sent. `source` reads that file, which is rewound afterwards.
+/// Finds a row of a regular file that is malformed, or that the topic would refuse, before any row is sent. `source` reads
+/// that file, which is rewound afterwards.
 pub(super) fn check(
     mut file: &File,
     source: Box<dyn Read + Send>,
     shape: &Shape,
+    rules: TopicRules,
 ) -> io::Result<()> {
     let start = file.stream_position()?;
     let mut table = open(source, shape)?;
     while let Some(JsonRow { line, json }) = table.read()? {
-        shape
-            .draft(&json)
-            .map_err(|problem| io::Error::other(format!("line {line}: {problem}")))?;
+        let locate = |problem: String| io::Error::other(format!("line {line}: {problem}"));
+        if let Some(draft) = shape.draft(&json).map_err(locate)? {
+            rules.check(shape, &draft).map_err(|failure| locate(failure.into_text()))?;
+        }
     }
     file.seek(SeekFrom::Start(start)).map(drop)
 }

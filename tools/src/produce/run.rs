@@ -5,7 +5,7 @@ use std::pin::pin;
 
 use thalweg_client::{Delivered, Receipt, SendError};
 use thalweg_operations::failure::{Failure, undelivered};
-use thalweg_operations::publish::Shape;
+use thalweg_operations::publish::{Shape, TopicRules};
 use thalweg_operations::{text, values};
 
 use super::lines::{EXACT_HINT, Input};
@@ -25,6 +25,7 @@ struct Sent {
 /// One run of the command.
 pub(super) struct Run<'a, S> {
     shape: &'a Shape,
+    rules: TopicRules,
     input: Input,
     sink: &'a mut S,
     /// Records without a receipt, in the order of their lines.
@@ -34,8 +35,15 @@ pub(super) struct Run<'a, S> {
 }
 
 impl<'a, S: Sink> Run<'a, S> {
-    pub(super) fn new(shape: &'a Shape, input: Input, sink: &'a mut S, progress: Progress) -> Self {
-        Self { shape, input, sink, waiting: VecDeque::new(), counts: Counts::default(), progress }
+    pub(super) fn new(
+        shape: &'a Shape,
+        rules: TopicRules,
+        input: Input,
+        sink: &'a mut S,
+        progress: Progress,
+    ) -> Self {
+        let (waiting, counts) = (VecDeque::new(), Counts::default());
+        Self { shape, rules, input, sink, waiting, counts, progress }
     }
 
     /// Publishes all lines and waits for all receipts. The first signal stops reading the input, the second ends the run at
@@ -83,6 +91,7 @@ impl<'a, S: Sink> Run<'a, S> {
 
     async fn send_all(&mut self) -> Result<(), Failure> {
         loop {
+            let first = self.first_waiting();
             let Self { input, waiting, progress, .. } = self;
             let next = async {
                 tokio::select! {
@@ -91,7 +100,7 @@ impl<'a, S: Sink> Run<'a, S> {
                     (position, result) = oldest(waiting), if !waiting.is_empty() => Next::Settled(position, result),
                 }
             };
-            match progress.during(next).await {
+            match progress.during(first, next).await {
                 Next::Piece(Some(piece)) => self.send(&piece?).await?,
                 Next::Piece(None) => return Ok(()),
                 Next::Settled(position, result) => self.settle(position, result)?,
@@ -124,10 +133,15 @@ impl<'a, S: Sink> Run<'a, S> {
             let draft =
                 self.shape.draft(line).map_err(|problem| self.failed(position, &problem))?;
             let Some(draft) = draft else { continue };
-            let record = self.shape.record(&draft);
+            let kept = self.rules.kept_partition(self.shape, line);
+            let kept = kept.map_err(|failure| self.failed(position, &failure.into_text()))?;
+            let record = self.shape.record(&draft, kept);
             let receipt = match self.sink.try_send(&record) {
                 Ok(Some(receipt)) => Ok(receipt),
-                Ok(None) => self.progress.during(self.sink.send(record)).await,
+                Ok(None) => {
+                    let first = self.first_waiting().or(Some(position));
+                    self.progress.during(first, self.sink.send(record)).await
+                }
                 Err(error) => Err(error),
             };
             let receipt = receipt.map_err(|problem| self.failed(position, &problem))?;
@@ -149,7 +163,7 @@ impl<'a, S: Sink> Run<'a, S> {
     /// Waits for all receipts. Returns the first error.
     async fn deliver_rest(&mut self) -> Result<(), Failure> {
         // Flush, so as not to wait for a long linger.
-        self.progress.during(self.sink.flush()).await;
+        self.progress.during(self.first_waiting(), self.sink.flush()).await;
         let mut first = Ok(());
         while !self.waiting.is_empty() {
             let (position, result) = oldest(&mut self.waiting).await;
@@ -181,6 +195,10 @@ impl<'a, S: Sink> Run<'a, S> {
                 Err(self.failed(position, &undelivered(&error)))
             }
         }
+    }
+
+    fn first_waiting(&self) -> Option<LinePosition> {
+        self.waiting.front().map(|sent| sent.position)
     }
 
     fn failed(&self, position: LinePosition, problem: &dyn std::fmt::Display) -> Failure {

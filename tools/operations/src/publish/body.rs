@@ -6,7 +6,7 @@ use std::io;
 use bytes::Bytes;
 use serde_json::value::RawValue;
 
-use super::doubt::{doubt_about_body, doubt_about_lines};
+use super::doubt::{doubt_about_body, doubt_about_key, doubt_about_lines};
 use super::draft::Draft;
 use super::json;
 use super::shape::{Format, Shape};
@@ -51,7 +51,7 @@ impl Body {
         Ok(Self { bytes, content, has_lines })
     }
 
-    /// The warning if the body seems to hold other records than `shape` makes of it. Only for the default format: any other
+    /// The warning if the body seems to hold other records than `shape` makes of it. Only for values and keys: any other
     /// format says what the body is.
     pub fn doubt(&self, shape: &Shape, media_type: &str) -> Option<String> {
         match shape.format {
@@ -60,6 +60,9 @@ impl Body {
                 // A body that is stored byte for byte may still be text in another encoding.
                 let text = text::decoded_bytes(&self.bytes).ok()?;
                 doubt_about_body(media_type, &text, self.content == Content::Json)
+            }
+            Format::Key if !self.has_lines => {
+                doubt_about_key(&text::decoded_bytes(&self.bytes).ok()?)
             }
             Format::Bytes | Format::Key | Format::Json | Format::Csv => None,
         }

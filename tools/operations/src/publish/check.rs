@@ -40,7 +40,7 @@ fn batch_bytes_max(topic: &DescribedTopic) -> usize {
 
 /// The properties of a topic that decide whether it takes a record.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TopicRules {
+pub struct TopicRules {
     pub(super) id: TopicId,
     pub(super) partitions: usize,
     pub(super) is_replicated: bool,
@@ -49,30 +49,50 @@ pub(super) struct TopicRules {
 }
 
 impl TopicRules {
+    /// The size of a record that will be compressed is left to the broker.
+    pub fn new(topic: &DescribedTopic, is_compressed: bool) -> Self {
+        Self {
+            id: topic.id,
+            partitions: topic.partitions.len(),
+            is_replicated: topic.partitions.iter().any(|it| it.replicas.len() > 1),
+            batch_bytes_max: if is_compressed { usize::MAX } else { batch_bytes_max(topic) },
+            needs_keys: setting(topic, "cleanup.policy").contains("compact"),
+        }
+    }
+
     /// Fails if the topic or the partition does not exist.
     pub(super) async fn fetch(client: &Client, shape: &Shape) -> Result<Self, Failure> {
-        let topic = client.admin().describe_topic_metadata(&shape.topic).await?;
-        let partitions = topic.partitions.len();
-        if let Some(partition) = shape.partition
-            && !usize::try_from(partition).is_ok_and(|index| index < partitions)
-        {
-            let (name, last) = (&shape.topic, partitions.saturating_sub(1));
-            return Err(Failure::new(
-                FailureKind::Refused(ErrorCode::UnknownPartition),
-                format!("topic {name} has no partition {partition}, only 0 to {last}"),
-            ));
+        let rules = Self::new(&client.admin().describe_topic_metadata(&shape.topic).await?, false);
+        if let Some(partition) = shape.partition {
+            rules.check_partition(shape, partition)?;
         }
-        Ok(Self {
-            id: topic.id,
-            partitions,
-            is_replicated: topic.partitions.iter().any(|it| it.replicas.len() > 1),
-            batch_bytes_max: batch_bytes_max(&topic),
-            needs_keys: setting(&topic, "cleanup.policy").contains("compact"),
-        })
+        Ok(rules)
+    }
+
+    fn check_partition(&self, shape: &Shape, partition: i32) -> Result<(), Failure> {
+        if usize::try_from(partition).is_ok_and(|index| index < self.partitions) {
+            return Ok(());
+        }
+        let (name, last) = (&shape.topic, self.partitions.saturating_sub(1));
+        Err(Failure::new(
+            FailureKind::Refused(ErrorCode::UnknownPartition),
+            format!("topic {name} has no partition {partition}, only 0 to {last}"),
+        ))
+    }
+
+    /// The partition that a line names, if the shape keeps partitions. Fails if the topic lacks that partition.
+    pub fn kept_partition(&self, shape: &Shape, line: &[u8]) -> Result<Option<i32>, Failure> {
+        let kept = shape.kept_partition(line);
+        let kept = kept.map_err(|problem| Failure::new(FailureKind::Invalid, problem))?;
+        if let Some(partition) = kept {
+            let advise = |text| format!("{text}; add partitions, or leave out `--keep-partitions`");
+            self.check_partition(shape, partition).map_err(|it| it.map_text(advise))?;
+        }
+        Ok(kept)
     }
 
     /// Returns the size that a producer reserves for a batch with only this record.
-    pub(super) fn check(&self, shape: &Shape, draft: &Draft<'_>) -> Result<usize, Failure> {
+    pub fn check(&self, shape: &Shape, draft: &Draft<'_>) -> Result<usize, Failure> {
         let topic = &shape.topic;
         if self.needs_keys && draft.key.is_none() {
             return Err(Failure::new(
@@ -103,6 +123,7 @@ impl TopicRules {
                 .map_err(|problem| Failure::new(FailureKind::Invalid, locate(problem)))?;
             if let Some(draft) = draft {
                 let bytes = self.check(shape, &draft).map_err(|it| it.map_text(locate))?;
+                self.kept_partition(shape, &part).map_err(|it| it.map_text(locate))?;
                 largest = largest.max(bytes);
                 total += bytes - HEADER_BYTES;
             }

@@ -31,6 +31,7 @@ pub(super) async fn deliver(
             tokio::task::yield_now().await;
         }
         let Ok(Some(draft)) = body.draft(shape, &part) else { continue };
+        let Ok(kept) = shape.kept_partition(&part) else { continue };
         if waiting.len() >= WAITING_MAX
             && let Some((line, receipt)) = waiting.pop_front()
         {
@@ -41,7 +42,7 @@ pub(super) async fn deliver(
             continue;
         }
         bytes += part.len() as u64;
-        match producer.send(shape.record(&draft)).await {
+        match producer.send(shape.record(&draft, kept)).await {
             Ok(receipt) => waiting.push_back((line, receipt)),
             Err(error) => tally.add(line, Err(error)),
         }

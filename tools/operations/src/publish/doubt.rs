@@ -24,7 +24,8 @@ pub fn doubt_about_lines(label: &str, first_lines: &[u8]) -> Option<String> {
     let doubt = if is_table(label, first_lines) {
         "the input seems to be CSV, but each line becomes a record as it is, with any heading and quotation marks; \
          `--format csv` publishes a record for each row"
-    } else if matches!(first, b"[" | b"{" | b"[{") {
+    } else if (0..SAMPLE_LINES).zip(filled_lines(first_lines)).any(|(_, line)| is_unfinished(line))
+    {
         "the input seems to be JSON that spans several lines, but each line becomes a record; convert it with \
          `jq -c . FILE`, or an array with `jq -c '.[]' FILE`"
     } else if is_alone && is_envelope(label, first) {
@@ -70,6 +71,21 @@ pub(super) fn doubt_about_body(media_type: &str, body: &[u8], is_json: bool) -> 
     ))
 }
 
+/// The warning for a body that becomes the key of one tombstone.
+pub(super) fn doubt_about_key(body: &[u8]) -> Option<String> {
+    (has_lines_of_text(body) && !is_document(body)).then(|| {
+        "the body seems to hold several lines, but is stored as the key of one tombstone; `lines=true` publishes a \
+         tombstone for each line"
+            .to_owned()
+    })
+}
+
+/// Whether a line begins a JSON array or object, and does not end it.
+fn is_unfinished(line: &[u8]) -> bool {
+    matches!(line, [b'[' | b'{', ..])
+        && serde_json::from_slice::<IgnoredAny>(line).is_err_and(|error| error.is_eof())
+}
+
 fn sample(input: &[u8]) -> &[u8] {
     input.get(..SAMPLE_BYTES).unwrap_or(input)
 }
@@ -100,17 +116,20 @@ fn is_table(label: &str, input: &[u8]) -> bool {
     let has_line_break = rows.iter().flat_map(|row| &row.cells).any(|cell| cell.contains('\n'));
     first.cells.len() > 1
         && first.cells.len() == second.cells.len()
-        && (is_heading(first) || has_line_break || input.starts_with(b"\""))
+        && (is_heading(first, second) || has_line_break || input.starts_with(b"\""))
 }
 
-/// Names begin with a letter. Keys such as `user-1` have digits, and sentences have other punctuation.
-fn is_heading(row: &Row) -> bool {
-    let is_part = |char: char| char.is_alphanumeric() || " _-./()%#".contains(char);
-    let is_name =
-        |cell: &String| cell.starts_with(char::is_alphabetic) && cell.chars().all(is_part);
-    let mut names = row.cells.iter().filter(|cell| !cell.is_empty());
-    names.next().is_some_and(|first| is_name(first) && !first.contains(char::is_numeric))
-        && names.all(is_name)
+/// The first name begins like a word. Names lack the punctuation of sentences, logs and JSON.
+fn is_heading(row: &Row, next: &Row) -> bool {
+    let mut names = row.cells.iter().zip(&next.cells).filter(|(name, _)| !name.is_empty());
+    let Some((first, below)) = names.next() else { return false };
+    let stem = |cell: &str| cell.replace(char::is_numeric, "");
+    // Keys such as `user-1` differ from row to row only in their digits.
+    let is_key = first.contains(char::is_numeric) && stem(first) == stem(below);
+    first.starts_with(|char: char| char.is_alphabetic() || "_#@$%".contains(char))
+        && !is_key
+        && !first.contains(':')
+        && !row.cells.iter().any(|name| name.contains(['{', '}', '"', '!', '=', '<', '>']))
 }
 
 /// Whether this is the body of Confluent's REST Proxy, Strimzi's bridge or Redpanda's proxy.
@@ -152,6 +171,18 @@ mod tests {
             ("", "1,\"Mill Lane\nLeeds\"\n2,York\n", "--format csv"),
             ("export.CSV.gz", "Report\n1\n", "--format csv"),
             ("", "[\n  {\"a\": 1}\n]\n", "spans several lines"),
+            ("", "[{\"a\":1},\n{\"a\":2}]\n", "spans several lines"),
+            ("", "[ {\n  \"a\" : 1\n} ]", "spans several lines"),
+            ("", "{\"a\": 1,\n\"b\": 2}\n", "spans several lines"),
+            ("", "{}\n{\"a\":\n2}\n", "spans several lines"),
+            ("", "_id,name\n1,Ann\n", "--format csv"),
+            ("", "col1,col2\na,b\n", "--format csv"),
+            ("", "country,2023,2024\nUK,1,2\n", "--format csv"),
+            ("", "id,Price ($)\n1,2\n", "--format csv"),
+            ("", "Artikel;Preis €\nTee;2,50\n", "--format csv"),
+            ("", "[INFO] started\n[2020-01-01] ready\n", ""),
+            ("", "Hello, Ann!\nBye, Bob!\n", ""),
+            ("", "a=1,b=2\na=3,b=4\n", ""),
             ("", "[{\"a\":1}, {\"a\":2}]", "jq -c '.[]'"),
             ("", "{\"a\":1}{\"a\":2}\n", "jq -c . FILE"),
             ("", "{\"records\": [{\"value\":1}]}", "--format json"),

@@ -12,7 +12,7 @@ use thalweg_client::TimestampMs;
 use super::draft::{Draft, Header};
 use crate::{text, timestamp};
 
-/// The fields of a record. Topic, partition and schemas are accepted but ignored.
+/// The fields of a record. Topic and schemas are accepted but ignored, and the partition is read only on request.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Printed<'a> {
@@ -94,6 +94,17 @@ pub(super) fn record(line: &[u8]) -> Result<Draft<'_>, String> {
         value: value.map(Cow::Owned),
         timestamp,
         headers: headers?,
+    })
+}
+
+/// The partition of a line that holds a record.
+pub(super) fn partition(line: &[u8]) -> Result<i32, String> {
+    #[derive(Deserialize)]
+    struct Placed {
+        partition: i32,
+    }
+    serde_json::from_slice::<Placed>(line).map(|placed| placed.partition).map_err(|_| {
+        "`--keep-partitions` needs the number of a partition in each record, such as \"partition\":0".to_owned()
     })
 }
 

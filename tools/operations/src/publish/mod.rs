@@ -19,7 +19,7 @@ mod shape;
 mod table;
 
 pub use body::{Body, Content};
-pub use check::record_bytes_max;
+pub use check::{TopicRules, record_bytes_max};
 pub use doubt::{SAMPLE_LINES, doubt_about_lines};
 pub use draft::{Draft, Header};
 pub use fields::FieldPath;

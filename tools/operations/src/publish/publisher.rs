@@ -86,7 +86,7 @@ impl Publisher {
         let rules = TopicRules::fetch(client, &shape).await?;
         let purpose = Purpose::new(rules, rules.check(&shape, draft)?);
         let producer = self.take(client, purpose).await?;
-        let delivered = producer.send(shape.record(draft)).await?.await?;
+        let delivered = producer.send(shape.record(draft, None)).await?.await?;
         self.keep(purpose, producer);
         Ok(delivered)
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use thalweg_client::Client;
-use thalweg_schemas::{SchemaId, schema_id};
+use thalweg_schemas::{SchemaId, may_be_coincidence, schema_id};
 
 use super::draft::Draft;
 use crate::read::{ReadRequest, newest};
@@ -23,8 +23,7 @@ pub async fn missing_schema(
     let read = tokio::time::timeout(WAIT_MAX, newest(client, topic, SAMPLE_COUNT));
     let records = read.await.ok()?.ok()?.records;
     let values = records.iter().rev().filter_map(|it| it.value.as_deref());
-    // The first bytes of a 64-bit number may look like the id of a schema.
-    let keys = records.iter().rev().filter_map(|it| it.key.as_deref()).filter(|key| key.len() != 8);
+    let keys = records.iter().rev().filter_map(|it| it.key.as_deref());
     let of_value = lacking(draft.value.as_deref(), values).map(|id| ("value", id));
     let (part, id) = of_value.or_else(|| Some(("key", lacking(draft.key.as_deref(), keys)?)))?;
     Some(format!(
@@ -33,6 +32,20 @@ pub async fn missing_schema(
     ))
 }
 
-fn lacking<'a>(new: Option<&[u8]>, mut stored: impl Iterator<Item = &'a [u8]>) -> Option<SchemaId> {
-    new.filter(|bytes| schema_id(bytes).is_none()).and_then(|_| stored.find_map(schema_id))
+fn lacking<'a>(new: Option<&[u8]>, stored: impl Iterator<Item = &'a [u8]>) -> Option<SchemaId> {
+    new.filter(|bytes| schema_id(bytes).is_none())?;
+    stored.filter(|bytes| !may_be_coincidence(bytes)).find_map(schema_id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn integers_and_uuids_show_no_schema() {
+        let id = |stored: &[u8]| lacking(Some(b"new"), [stored].into_iter()).map(SchemaId::get);
+        assert_eq!(id(&1_700_000_000_000_i64.to_be_bytes()), None);
+        assert_eq!(id(b"\0\x71bcdefghijklmno"), None);
+        assert_eq!(id(b"\0\0\0\0\x07\x02a"), Some(7));
+    }
 }

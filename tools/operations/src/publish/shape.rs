@@ -54,6 +54,8 @@ pub struct Shape {
     pub timestamp_field: Option<FieldPath>,
     pub headers: Vec<(String, String)>,
     pub partition: Option<i32>,
+    /// Whether a whole record goes to the partition that it names.
+    pub keeps_partitions: bool,
 }
 
 impl Format {
@@ -74,6 +76,7 @@ impl Shape {
             timestamp_field: None,
             headers: Vec::new(),
             partition: None,
+            keeps_partitions: false,
         }
     }
 
@@ -87,6 +90,10 @@ impl Shape {
             "`--csv-separator`, `--csv-columns` and `--csv-skip-lines` need `--format csv`"
         } else if table::repeated(&self.csv.columns).is_some() {
             "`--csv-columns` names a column twice"
+        } else if self.keeps_partitions && self.format != Format::Json {
+            "`--keep-partitions` needs `--format json`, whose records name their partitions"
+        } else if self.keeps_partitions && self.partition.is_some() {
+            "`--keep-partitions` and `--partition` exclude each other"
         } else if !is_csv && !self.format.is_value() && takes_fields {
             FIELDS_NEED_VALUES
         } else {
@@ -168,8 +175,13 @@ impl Shape {
         Ok(())
     }
 
+    /// The partition that a line with a record names, if partitions are kept.
+    pub(super) fn kept_partition(&self, line: &[u8]) -> Result<Option<i32>, String> {
+        self.keeps_partitions.then(|| json::partition(line)).transpose()
+    }
+
     /// The record of a line.
-    pub fn record<'a>(&'a self, draft: &'a Draft<'_>) -> Record<'a> {
+    pub fn record<'a>(&'a self, draft: &'a Draft<'_>, kept_partition: Option<i32>) -> Record<'a> {
         let mut record = Record::to(&self.topic);
         if let Some(key) = &draft.key {
             record = record.key(key);
@@ -180,7 +192,7 @@ impl Shape {
         if let Some(timestamp) = draft.timestamp {
             record = record.timestamp(timestamp);
         }
-        if let Some(partition) = self.partition {
+        if let Some(partition) = kept_partition.or(self.partition) {
             record = record.partition(partition);
         }
         for (name, value) in &draft.headers {

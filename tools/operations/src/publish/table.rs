@@ -47,7 +47,7 @@ impl<R: BufRead> Table<R> {
         let heading = if options.columns.is_empty() { rows.read()? } else { None };
         let heading_line = heading.as_ref().map(|row| row.line);
         let names = names(heading.as_ref().map_or(&options.columns, |row| &row.cells));
-        let mut warnings = Vec::new();
+        let mut warnings: Vec<String> = rows.doubt().into_iter().collect();
         if let Some(line) = heading_line {
             if let Some(name) = repeated(&names) {
                 let problem = format!("the heading has two columns named {name:?}; {NO_HEADING}");

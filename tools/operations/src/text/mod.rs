@@ -7,6 +7,7 @@ mod encoding;
 mod file;
 mod lines;
 mod rows;
+mod separator;
 mod utf16;
 
 pub use decode::{decoded, decoded_bytes};

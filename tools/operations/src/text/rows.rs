@@ -9,10 +9,8 @@ use csv_core::{ReadFieldResult, ReaderBuilder};
 
 use super::encoding::{is_odd, problem};
 use super::lines::BYTE_ORDER_MARK;
+use super::separator::{Candidates, Guess};
 use crate::values;
-
-/// In the order of preference: where cells are separated otherwise, a comma is ordinary text.
-const SEPARATORS: [u8; 4] = *b"\t;,|";
 
 /// No larger row fits into a record.
 const ROW_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -23,7 +21,7 @@ const CELLS_MAX: usize = 16_384;
 /// The facts about CSV that its user may have given.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CsvOptions {
-    /// By default the first row decides.
+    /// By default the first rows decide.
     pub separator: Option<u8>,
     /// The names of the columns, for a table without a heading.
     pub columns: Vec<String>,
@@ -75,10 +73,12 @@ impl LineEnds {
 
 /// The rows of UTF-8 text. Reads no further than the end of the row that it returns.
 pub(crate) struct Rows<R> {
-    /// The first row, which was read to find the separator, and the rest.
+    /// The first rows, which were read to find the separator, and the rest.
     input: Chain<Cursor<Vec<u8>>, R>,
     parser: Box<csv_core::Reader>,
     separator: u8,
+    /// Another separator that the first rows allow.
+    rival: Option<u8>,
     ends: LineEnds,
     /// The current row as it was written.
     written: Vec<u8>,
@@ -87,7 +87,7 @@ pub(crate) struct Rows<R> {
 impl<R: BufRead> Rows<R> {
     pub(crate) fn open(mut input: R, options: &CsvOptions) -> io::Result<Self> {
         let (mut ends, mut separator) = (LineEnds::default(), options.separator);
-        let first = loop {
+        let mut first = loop {
             let is_skipped = ends.count < u64::from(options.skip_lines);
             let line = read_line(&mut input, !is_skipped)?;
             match line.trim_ascii_end() {
@@ -101,14 +101,29 @@ impl<R: BufRead> Rows<R> {
             }
             ends.add(&line);
         };
-        let separator = separator.unwrap_or_else(|| guess_separator(&first, options.columns.len()));
+        let candidates = Candidates::of(&first);
+        let Guess { separator, rival } =
+            match (separator.or(candidates.only()), options.columns.len()) {
+                (Some(separator), _) => Guess { separator, rival: None },
+                (None, 0) => candidates.by_next_row(&read_ahead(&mut input, &mut first)?),
+                (None, columns) => candidates.by_columns(columns),
+            };
         let parser = Box::new(ReaderBuilder::new().delimiter(separator).build());
         let input = Cursor::new(first).chain(input);
-        Ok(Self { input, parser, separator, ends, written: Vec::new() })
+        Ok(Self { input, parser, separator, rival, ends, written: Vec::new() })
     }
 
     pub(crate) const fn separator(&self) -> char {
         self.separator as char
+    }
+
+    /// The warning if the separator is a guess that may be wrong.
+    pub(crate) fn doubt(&self) -> Option<String> {
+        Some(format!(
+            "the cells are separated at {:?}, but {:?} may be meant; `--csv-separator` names the separator",
+            self.separator(),
+            char::from(self.rival?),
+        ))
     }
 
     /// The bytes that were read of the current row.
@@ -218,12 +233,13 @@ fn read_line(input: &mut impl BufRead, has_cells: bool) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
-/// Prefers a separator that gives the number of `columns`, which is 0 if it is unknown.
-fn guess_separator(first_row: &[u8], columns: usize) -> u8 {
-    let count = |separator: u8| {
-        let unquoted = first_row.split(|byte| *byte == b'"').step_by(2).flatten();
-        unquoted.filter(|byte| **byte == separator).count()
-    };
-    let present = SEPARATORS.into_iter().filter(|separator| count(*separator) > 0);
-    present.min_by_key(|separator| count(*separator) + 1 != columns).unwrap_or(b',')
+/// Appends the next line that is not empty, and any empty lines before it, to `read`. Returns that line.
+fn read_ahead(input: &mut impl BufRead, read: &mut Vec<u8>) -> io::Result<Vec<u8>> {
+    loop {
+        let line = read_line(input, true)?;
+        read.extend_from_slice(&line);
+        if line.is_empty() || !line.trim_ascii().is_empty() || read.len() > ROW_BYTES_MAX {
+            return Ok(line);
+        }
+    }
 }

@@ -65,6 +65,30 @@ fn malformed_file_stores_nothing_and_a_pipe_no_part_of_a_row() {
 }
 
 #[test]
+fn row_that_the_topic_would_refuse_stores_nothing() {
+    let (folder, broker) = broker();
+    broker
+        .run(&words("topic create events -c cleanup.policy=compact -c max.message.bytes=2000"))
+        .good();
+    let file = folder.path().join("rows.csv");
+    let produce = [
+        &words("produce events --format csv --key-field id --file")[..],
+        &[file.to_str().unwrap()],
+    ]
+    .concat();
+    let large = format!("2,{}", "x".repeat(3000));
+    for (row, cause) in
+        [(",b", "line 3: the record has no key"), (large.as_str(), "line 3: the record needs")]
+    {
+        std::fs::write(&file, format!("id,note\n1,a\n{row}\n3,c\n")).unwrap();
+        broker.run(&produce).failed(1, &[cause, "nothing was sent"]);
+    }
+    assert_eq!(broker.records("events"), 0);
+    // The limit applies after compression.
+    broker.run(&[&produce[..], &["--compression", "lz4"]].concat()).good();
+}
+
+#[test]
 fn row_of_a_pipe_is_published_before_the_next_arrives() {
     let (_folder, broker) = broker();
     broker.run(&["topic", "create", "events"]).good();

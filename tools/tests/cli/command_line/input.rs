@@ -1,6 +1,6 @@
 //! The input of `thalweg produce`: files from different systems, records as `consume` prints them, and signals while reading.
 
-use std::io::Write;
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -289,7 +289,7 @@ fn second_signal_ends_command_without_broker() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-fn given_timeout_also_limits_the_delivery() {
+fn given_timeout_does_not_limit_the_delivery() {
     let (_folder, mut broker) = broker();
     broker.run(&["topic", "create", "events"]).good();
     let (mut produce, mut stdin) = until_blocking("a command that has started in time", || {
@@ -304,9 +304,12 @@ fn given_timeout_also_limits_the_delivery() {
     });
     broker.kill();
     drop(stdin.write_all(b"line\n"));
-    let told = errors(&mut produce).recv_timeout(DEADLINE).unwrap();
-    assert_eq!(wait(&mut produce).code(), Some(1));
-    assert!(!told.contains(" min)"), "the default of two minutes has applied: {told}");
+    // Without the note, the lines end with the delivery timeout.
+    let mut notes = BufReader::new(produce.stderr.take().unwrap()).lines();
+    assert!(notes.any(|note| note.unwrap().contains("--delivery-timeout limits")));
+    assert!(produce.try_wait().unwrap().is_none());
+    produce.kill().unwrap();
+    wait(&mut produce);
 }
 
 /// Regression: a command panicked when it could not write its log.

@@ -62,6 +62,24 @@ fn options_describe_other_layouts() {
 }
 
 #[test]
+fn separator_fits_both_rows_and_a_rival_is_named() {
+    for (text, row, is_doubted) in [
+        ("id,N (a;b),x\n1,a;b,c\n", r#"2 {"id":"1","N (a;b)":"a;b","x":"c"}"#, true),
+        ("id,N (a;b)\n1,a;b\n", r#"2 {"id":"1","N (a;b)":"a;b"}"#, true),
+        ("id;net, EUR\n1;2,50\n", r#"2 {"id":"1","net, EUR":"2,50"}"#, true),
+        ("id,a;b\n1,c\n", r#"2 {"id":"1","a;b":"c"}"#, true),
+        ("id,a;b,x\r\n\r\n1,b,c\r\n", r#"3 {"id":"1","a;b":"b","x":"c"}"#, false),
+        ("id;N (a,b,c)\n1;2,50\n", r#"2 {"id":"1","N (a,b,c)":"2,50"}"#, false),
+    ] {
+        let rows = rows(text);
+        assert_eq!((&*rows[0], rows.len() == 2), (row, is_doubted), "{rows:?}");
+        assert!(rows[1..].iter().all(|it| it.contains("`--csv-separator`")), "{rows:?}");
+    }
+    let named = CsvOptions { separator: Some(b','), ..CsvOptions::default() };
+    assert_eq!(read("a,b;c\n1,2;3\n", &named).unwrap(), [r#"2 {"a":"1","b;c":"2;3"}"#]);
+}
+
+#[test]
 fn malformed_row_is_named() {
     let cases: [(&[u8], &str); 11] = [
         (b"a,b\n1,2\n3", "line 3: the row has 1 cell, but the heading in line 1 has 2 columns"),

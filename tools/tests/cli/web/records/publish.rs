@@ -217,6 +217,49 @@ fn several_records_in_one_are_stored_with_a_warning() {
 }
 
 #[test]
+fn lines_of_keys_or_of_one_document_get_a_warning() {
+    let api = Api::start(1);
+    let warning = |query, body| {
+        api.publish(query, "text/plain", body).good().json()["warnings"][0].to_string()
+    };
+    assert!(warning("format=key", "a\nb\n").contains("`lines=true`"));
+    assert!(warning("lines=true", "[{\"a\":1},\n{\"a\":2}]").contains("spans several lines"));
+    assert_eq!(
+        [warning("format=key", "a\n"), warning("format=key&lines=true", "a\nb\n")],
+        ["null"; 2]
+    );
+}
+
+#[test]
+fn copies_keep_their_partitions_on_request() {
+    let api = Api::start(3);
+    let line = |partition: i32| {
+        format!("{{\"partition\":{partition},\"key\":\"k\",\"value\":\"{partition}\"}}\n")
+    };
+    let (lines, query) = ([0, 1, 2].map(line).concat(), "format=json&keep_partitions=true");
+    let produce = ["produce", "events", "--format", "json", "--keep-partitions"];
+    let missing = "topic events has no partition 3, only 0 to 2";
+    api.publish(query, LINES, [0, 3].map(line).concat())
+        .failed(404, &["line 2: ", missing, "`keep_partitions`"]);
+    api.broker.run_with(&produce, line(3).as_bytes()).failed(1, &["line 1: ", missing]);
+    api.broker
+        .run_with(&produce, br#"{"value":"a"}"#)
+        .failed(1, &["needs the number of a partition"]);
+    api.broker
+        .run(&["produce", "events", "--keep-partitions"])
+        .failed(2, &["needs `--format json`"]);
+    api.publish(&format!("{query}&partition=0"), LINES, line(0))
+        .failed(400, &["and `partition` exclude"]);
+
+    api.publish(query, LINES, lines.clone()).good();
+    api.broker.run_with(&produce, lines.as_bytes()).good();
+    let stored = api.run("consume events --format %p=%v").stdout;
+    let mut stored: Vec<_> = stored.lines().collect();
+    stored.sort_unstable();
+    assert_eq!(stored, ["0=0", "0=0", "1=1", "1=1", "2=2", "2=2"]);
+}
+
+#[test]
 fn record_of_exactly_the_limit_is_stored() {
     let api = Api::start(1);
     api.run("topic alter events -c max.message.bytes=1048576");

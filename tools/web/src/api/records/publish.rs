@@ -43,6 +43,9 @@ pub(super) struct PublishQuery {
     /// The partition for every record. By default the key chooses it, and records without a key are spread over all.
     #[schemars(range(min = 0))]
     partition: Option<i32>,
+    /// With `format=json`, publish each record to the partition that it names.
+    #[serde(default)]
+    keep_partitions: bool,
 }
 
 impl PublishQuery {
@@ -74,6 +77,7 @@ impl PublishQuery {
             timestamp_field: optional("timestamp_field", timestamp_field, str::parse)?,
             headers: repeated("header", &self.header, values::pair)?,
             partition: self.partition,
+            keeps_partitions: self.keep_partitions,
         })
     }
 }
