@@ -87,7 +87,7 @@ fn context_of_a_cluster_that_is_gone_is_replaced() {
     assert_eq!(start(&desk, "first", &options("one")).stop(), 0);
     // The next cluster has the same folder, and then another folder.
     for folder in ["one", "two"] {
-        std::fs::remove_dir_all(desk.path("one")).unwrap();
+        fs::remove_dir_all(desk.path("one")).unwrap();
         let mut fresh = start(&desk, &format!("fresh-{folder}"), &options(folder));
         fresh.log_until("whose data is gone");
         desk.run("topic create orders --context secure-local").good();
@@ -98,7 +98,7 @@ fn context_of_a_cluster_that_is_gone_is_replaced() {
         let mut beside = start(&desk, name, &options("three"));
         beside.log_until("secure-local stays with cluster");
         assert_eq!((beside.stop(), context_count()), (0, 2));
-        std::fs::remove_dir_all(desk.path("three")).unwrap();
+        fs::remove_dir_all(desk.path("three")).unwrap();
     }
 }
 
