@@ -40,6 +40,11 @@ pub struct ProducerIdBlock {
 impl ProducerIdBlock {
     pub const EMPTY: Self = Self { next: 0, end: 0 };
 
+    #[cfg(test)]
+    pub(crate) const fn of(ids: std::ops::Range<i64>) -> Self {
+        Self { next: ids.start, end: ids.end }
+    }
+
     pub const fn is_empty(&self) -> bool {
         self.next == self.end
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use thalweg_protocol::ProducerId;
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 use super::MetadataHandle;
 use crate::controller::ProducerIdBlock;
@@ -19,18 +20,24 @@ const GRANT_WAIT_MAX: Duration = Duration::from_secs(3);
 /// The number of users whose blocks are kept. With another user, all users begin new blocks.
 const USERS_MAX: usize = 10_000;
 
+/// A partition accepts any first sequence from ids below those whose state has expired, by default
+/// after a day. So a new producer must not get its id from a block that is as old.
+const BLOCK_AGE_MAX: Duration = Duration::from_hours(12);
+
+/// The unused ids of a block, and the time of its reservation.
+type DatedBlock = Option<(ProducerIdBlock, Instant)>;
+
 /// The current block of each user. A block is locked while its successor is reserved.
 #[derive(Debug, Default)]
-pub(super) struct UserBlocks(Mutex<HashMap<String, Arc<Mutex<ProducerIdBlock>>>>);
+pub(super) struct UserBlocks(Mutex<HashMap<String, Arc<Mutex<DatedBlock>>>>);
 
 impl UserBlocks {
-    async fn of(&self, user: &str) -> Arc<Mutex<ProducerIdBlock>> {
+    async fn of(&self, user: &str) -> Arc<Mutex<DatedBlock>> {
         let mut blocks = self.0.lock().await;
         if blocks.len() >= USERS_MAX && !blocks.contains_key(user) {
             blocks.clear();
         }
-        let empty = || Arc::new(Mutex::new(ProducerIdBlock::EMPTY));
-        Arc::clone(blocks.entry(user.to_owned()).or_insert_with(empty))
+        Arc::clone(blocks.entry(user.to_owned()).or_default())
     }
 }
 
@@ -56,15 +63,34 @@ impl MetadataHandle {
     async fn owned_id(&self, user: &str, timeout: Duration) -> Option<ProducerId> {
         let block = self.user_blocks.of(user).await;
         let mut block = block.lock().await;
-        if block.is_empty() {
-            let request = GrantProducerIds { broker: self.broker, user: user.to_owned() };
-            *block = self.execute(request, timeout).await.ok()?;
+        if let Some(id) = take_fresh(&mut block, Instant::now()) {
+            return Some(id);
         }
-        block.take()
+        let request = GrantProducerIds { broker: self.broker, user: user.to_owned() };
+        let granted = self.execute(request, timeout).await.ok()?;
+        block.insert((granted, Instant::now())).0.take()
     }
 
     /// Whether the id belongs to another user. An image that knows an id also knows its owner.
     pub fn is_foreign(&self, id: ProducerId, user: &str) -> bool {
         self.image.load().producer_owner(id).is_some_and(|owner| owner != user)
+    }
+}
+
+fn take_fresh(block: &mut DatedBlock, now: Instant) -> Option<ProducerId> {
+    let (ids, _) = block.as_mut().filter(|(_, reserved)| now - *reserved < BLOCK_AGE_MAX)?;
+    ids.take()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn old_block_assigns_no_id() {
+        let reserved = Instant::now();
+        let mut block = Some((ProducerIdBlock::of(7..9), reserved));
+        assert_eq!(take_fresh(&mut block, reserved), Some(ProducerId::new(7)));
+        assert_eq!(take_fresh(&mut block, reserved + BLOCK_AGE_MAX), None);
     }
 }
