@@ -1,4 +1,4 @@
-//! Gets a small document over HTTP or HTTPS, on a connection of its own.
+//! Gets a small document over HTTP or HTTPS, on a connection of its own, also as the response to a form.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
@@ -7,10 +7,10 @@
 use std::{fmt, io};
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::header::{ACCEPT, AUTHORIZATION, HOST, USER_AGENT};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use hyper::http::uri::Authority;
-use hyper::{Request, StatusCode, Uri};
+use hyper::{Method, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use thalweg_tls::{HandshakeError, Stream, Trust, client_config, server_name};
 use tokio::net::TcpStream;
@@ -71,8 +71,8 @@ impl DownloadError {
     }
 }
 
-/// A GET request.
-pub struct Get<'a> {
+/// A request for a document.
+pub struct Request<'a> {
     pub url: &'a Url,
     pub accept: &'static str,
     /// The value of the header `Authorization`.
@@ -81,19 +81,35 @@ pub struct Get<'a> {
     pub trust: Option<&'a Trust>,
 }
 
-impl Get<'_> {
+impl Request<'_> {
     /// Returns the body of a response with status 200.
-    pub async fn send(self) -> Result<Bytes, DownloadError> {
+    pub async fn get(self) -> Result<Bytes, DownloadError> {
+        let request = self.head(Method::GET).body(Full::default());
+        let request = request.map_err(DownloadError::exchange)?;
+        exchange(self.connect().await?, request, &[StatusCode::OK]).await
+    }
+
+    /// Sends an encoded form. Also returns the body of a response with status 400 or 401, in which OAuth explains a refusal.
+    pub async fn post(self, form: String) -> Result<Bytes, DownloadError> {
+        let head =
+            self.head(Method::POST).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let request = head.body(Full::from(form)).map_err(DownloadError::exchange)?;
+        let expected = [StatusCode::OK, StatusCode::BAD_REQUEST, StatusCode::UNAUTHORIZED];
+        exchange(self.connect().await?, request, &expected).await
+    }
+
+    fn head(&self, method: Method) -> hyper::http::request::Builder {
         let Url { uri, authority } = self.url;
-        let mut request = Request::get(uri.path_and_query().map_or("/", |path| path.as_str()))
+        let head = hyper::Request::builder()
+            .method(method)
+            .uri(uri.path_and_query().map_or("/", |path| path.as_str()))
             .header(HOST, authority.as_str())
             .header(ACCEPT, self.accept)
             .header(USER_AGENT, concat!("thalweg/", env!("CARGO_PKG_VERSION")));
-        if let Some(authorization) = self.authorization {
-            request = request.header(AUTHORIZATION, authorization);
+        match self.authorization {
+            Some(authorization) => head.header(AUTHORIZATION, authorization),
+            None => head,
         }
-        let request = request.body(Empty::new()).map_err(DownloadError::exchange)?;
-        exchange(self.connect().await?, request).await
     }
 
     async fn connect(&self) -> Result<Stream, DownloadError> {
@@ -110,12 +126,16 @@ impl Get<'_> {
     }
 }
 
-async fn exchange(stream: Stream, request: Request<Empty<Bytes>>) -> Result<Bytes, DownloadError> {
+async fn exchange(
+    stream: Stream,
+    request: hyper::Request<Full<Bytes>>,
+    expected: &[StatusCode],
+) -> Result<Bytes, DownloadError> {
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = handshake.map_err(DownloadError::exchange)?;
     let response = async move {
         let response = sender.send_request(request).await.map_err(DownloadError::exchange)?;
-        if response.status() != StatusCode::OK {
+        if !expected.contains(&response.status()) {
             return Err(DownloadError::Status(response.status()));
         }
         let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect().await;

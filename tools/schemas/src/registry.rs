@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
-use thalweg_download::{DownloadError, Get, Url};
+use thalweg_download::{DownloadError, Request, Url};
 use thalweg_tls::{FileError, KeyFile, Trust};
 
 use crate::error::{DecodeError, cause};
@@ -134,13 +134,13 @@ impl Registry {
         let unusable = |cause| DecodeError::BadSchema { schema, cause };
         let url = Url::parse(&format!("{}/{path}", self.url));
         let url = url.ok_or_else(|| unusable("the name of a subject is too long".to_owned()))?;
-        let request = Get {
+        let request = Request {
             url: &url,
             accept: "application/vnd.schemaregistry.v1+json, application/json",
             authorization: self.authorization.as_deref(),
             trust: self.trust.as_ref(),
         };
-        let body = request.send().await.map_err(|error| self.explain(schema, &url, &error))?;
+        let body = request.get().await.map_err(|error| self.explain(schema, &url, &error))?;
         serde_json::from_slice(&body).map_err(|error| {
             let cause = format!("{url} did not return a schema: {}", cause(error));
             DecodeError::Missing { schema, cause }
