@@ -47,7 +47,7 @@ mod unfencing;
 mod usage;
 mod worker;
 
-pub use access::{Access, Acls, Decision, QuotaInForce, Quotas, User};
+pub use access::{Access, Acls, Decision, QuotaInForce, Quotas, Subject, User};
 pub use address_problems::{AddressProblem, Advertised, address_problems};
 pub use admission::Admission;
 pub use balancer::{BalanceReport, Balancer, BalancerOptions, MoveProgress, Obstacle};

@@ -26,7 +26,9 @@ pub use acl::{Acl, Pattern, PatternKind, Permission};
 pub use credential::{ScramCredential, ScramHash};
 pub use error::AccessError;
 pub use filter::{AclFilter, PatternFilter};
-pub use name::{ADMIN, ANONYMOUS, CLUSTER_NAME, NAME_BYTES_MAX, WILDCARD, check_user_name};
+pub use name::{
+    ADMIN, ANONYMOUS, CLUSTER_NAME, NAME_BYTES_MAX, TOKEN_GROUP_PREFIX, WILDCARD, check_user_name,
+};
 pub use operation::{Operation, ResourceKind};
 pub use quota::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};
 pub use secret::Secret;

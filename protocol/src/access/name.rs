@@ -14,6 +14,9 @@ pub const ADMIN: &str = "admin";
 /// The user of a client that has not logged in.
 pub const ANONYMOUS: &str = "ANONYMOUS";
 
+/// In an ACL, the user `Group:NAME` stands for everybody whose token lists the group `NAME`.
+pub const TOKEN_GROUP_PREFIX: &str = "Group:";
+
 /// The maximum size of a user's name, and of each name in an ACL or a quota.
 pub const NAME_BYTES_MAX: usize = 512;
 

@@ -16,6 +16,7 @@ use thalweg_protocol::access::{
 };
 
 use super::shared_map::SharedMap;
+use super::subject::Subject;
 
 type PatternKey = (ResourceKind, PatternKind, String);
 
@@ -64,10 +65,10 @@ impl Acls {
     /// Decides whether `user` may perform an operation on a resource. Without an address, only the ACLs for every host
     /// apply. For the cluster, `name` is ignored.
     ///
-    /// If several ACLs could decide, the user's own come first, and of those the most specific pattern.
-    pub fn decide(
+    /// If several ACLs could decide, the user's own come first, then those of its groups, and of those the most specific pattern.
+    pub fn decide<'s>(
         &self,
-        user: &str,
+        user: impl Into<Subject<'s>>,
         address: impl Into<Option<IpAddr>>,
         operation: Operation,
         kind: ResourceKind,
@@ -76,7 +77,7 @@ impl Acls {
         let address = address.into().map(|address| address.to_canonical());
         let name = if kind == ResourceKind::Cluster { CLUSTER_NAME } else { name };
         let mut decision = Decision::NoMatch;
-        for patterns in self.of_user(user) {
+        for patterns in self.of_user(user.into()) {
             for hosts in
                 literal(patterns, kind, name).into_iter().chain(wider(patterns, kind, name))
             {
@@ -94,13 +95,14 @@ impl Acls {
     }
 
     /// Whether `user` may perform an operation on at least one resource of a kind, which need not exist.
-    pub fn allows_any(
+    pub fn allows_any<'s>(
         &self,
-        user: &str,
+        user: impl Into<Subject<'s>>,
         address: IpAddr,
         operation: Operation,
         kind: ResourceKind,
     ) -> bool {
+        let user = user.into();
         if kind == ResourceKind::Cluster {
             return self.decide(user, address, operation, kind, CLUSTER_NAME).is_allowed();
         }
@@ -202,9 +204,9 @@ impl Acls {
         });
     }
 
-    /// The user's own ACLs, and those for everybody.
-    fn of_user<'a>(&'a self, user: &str) -> impl Iterator<Item = &'a ByPattern> + use<'a> {
-        self.by_user.get(user).into_iter().chain([&self.everybody])
+    /// The user's own ACLs, those of its groups, and those for everybody.
+    fn of_user(&self, user: Subject<'_>) -> impl Iterator<Item = &ByPattern> {
+        user.names().filter_map(move |name| self.by_user.get(name)).chain([&self.everybody])
     }
 }
 

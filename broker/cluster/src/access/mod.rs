@@ -7,7 +7,9 @@ mod acls;
 mod quotas;
 mod shared_map;
 mod state;
+mod subject;
 
 pub use acls::{Acls, Decision};
 pub use quotas::{QuotaInForce, Quotas};
 pub use state::{Access, User};
+pub use subject::Subject;
