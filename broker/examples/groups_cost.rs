@@ -53,7 +53,13 @@ impl Topics for OneTopic {
         false
     }
 
-    fn may_describe(&self, _user: &str, _address: IpAddr, _topic: TopicId) -> bool {
+    fn may_describe(
+        &self,
+        _user: &str,
+        _token_groups: &[String],
+        _address: IpAddr,
+        _topic: TopicId,
+    ) -> bool {
         false
     }
 

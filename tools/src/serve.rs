@@ -5,6 +5,7 @@ mod beside;
 mod cgroup;
 mod commands;
 mod container;
+mod provider;
 mod secure;
 mod systemd;
 mod web;

@@ -65,6 +65,7 @@ impl ConsoleArgs {
         let connection = self.connect.in_use()?;
         let router = thalweg_web::router(Options {
             access: Access::Token { token: token.clone(), client },
+            provider: None,
             read_only: self.read_only.then_some("start `thalweg console` without --read-only"),
             is_local: false,
             origins: Vec::new(),

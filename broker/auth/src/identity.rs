@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use thalweg_cluster::Subject;
 use thalweg_protocol::access::{ADMIN, ANONYMOUS};
 
 /// The user for whom a connection acts.
@@ -39,6 +40,8 @@ impl fmt::Display for Principal {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     pub principal: Principal,
+    /// Those of its token, as ACLs name them: `Group:NAME`.
+    pub groups: Arc<[String]>,
     /// Canonical: a listener on `[::]` sees IPv4 clients at mapped addresses, which no ACL would match.
     pub address: IpAddr,
     /// Chosen by the client, so it grants nothing.
@@ -47,6 +50,12 @@ pub struct Identity {
 
 impl Identity {
     pub fn new(principal: Principal, address: IpAddr, client_id: &str) -> Self {
-        Self { principal, address: address.to_canonical(), client_id: client_id.into() }
+        let (address, client_id) = (address.to_canonical(), client_id.into());
+        Self { principal, groups: Arc::default(), address, client_id }
+    }
+
+    /// The names whose ACLs apply to the caller.
+    pub fn subject(&self) -> Subject<'_> {
+        Subject { user: self.principal.name(), groups: &self.groups }
     }
 }

@@ -21,10 +21,10 @@ pub use audit::{Audit, AuditCapture, AuditEvent, AuditOutcome};
 pub use auth::{Auth, AuthError};
 pub use identity::{Identity, Principal};
 pub use login::{
-    Applicant, Attempt, Authenticator, LoginError, Session, Step, TooManyConnections,
-    UserConnection, log_in_over_http,
+    Applicant, Attempt, Authenticator, HttpCredentials, LoginError, Session, Step,
+    TooManyConnections, UserConnection, log_in_over_http,
 };
-pub use oidc::TokenError;
+pub use oidc::{ConsoleClient, ProviderError, TokenError};
 pub use options::AuthOptions;
 pub use quota::{Charge, QuotaBuckets, Throttle};
 pub use reload::Reloader;

@@ -16,7 +16,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use thalweg_base::config::{AccessMode, BrokerConfig};
-use thalweg_cluster::{Decision, Image, OFFSETS_TOPIC};
+use thalweg_cluster::{Decision, Image, OFFSETS_TOPIC, Subject};
 use thalweg_protocol::access::{ADMIN, Operation, ResourceKind};
 
 pub use self::denied::Denied;
@@ -65,14 +65,14 @@ impl Authorizer {
     pub fn explain<'a>(
         &self,
         image: &'a Image,
-        user: &str,
+        subject: Subject<'_>,
         address: Option<IpAddr>,
         operation: Operation,
         kind: ResourceKind,
         name: &str,
     ) -> Option<Decision<'a>> {
-        let is_super_user = user == ADMIN || self.super_users.contains(user);
-        (!is_super_user).then(|| decide(image, user, address, operation, kind, name))
+        let is_super_user = subject.user == ADMIN || self.super_users.contains(subject.user);
+        (!is_super_user).then(|| decide(image, subject, address, operation, kind, name))
     }
 }
 
@@ -122,10 +122,10 @@ impl Rights {
 
     /// Checks the right to get a producer id: to write any topic, or `IdempotentWrite` on the cluster.
     pub fn require_any_write(&self, image: &Image, request: &str) -> Result<(), Denied> {
-        let Identity { principal, address, .. } = &self.identity;
+        let (subject, address) = (self.identity.subject(), self.identity.address);
         let acls = image.access().acls();
         let is_granted = self.is_granted(image, Operation::IdempotentWrite, Resource::Cluster)
-            || acls.allows_any(principal.name(), *address, Operation::Write, ResourceKind::Topic);
+            || acls.allows_any(subject, address, Operation::Write, ResourceKind::Topic);
         self.conclude(is_granted, request, Operation::IdempotentWrite, Resource::Cluster)
     }
 
@@ -191,7 +191,7 @@ impl Rights {
     }
 
     fn acls_allow(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
-        let (user, address) = (self.identity.principal.name(), Some(self.identity.address));
+        let (user, address) = (self.identity.subject(), Some(self.identity.address));
         decide(image, user, address, operation, resource.kind(), resource.name()).is_allowed()
     }
 
@@ -241,7 +241,7 @@ impl Rights {
 
     /// Adds the caller to the event.
     fn record(&self, event: AuditEvent<'_>) {
-        let Identity { principal, address, client_id } = &self.identity;
+        let Identity { principal, address, client_id, .. } = &self.identity;
         let (principal, address) = (&format!("User:{}", principal.name()), Some(*address));
         self.authorizer.audit.record(&AuditEvent { principal, address, client_id, ..event });
     }
@@ -250,7 +250,7 @@ impl Rights {
 /// The decision for a user that is no super user.
 fn decide<'a>(
     image: &'a Image,
-    user: &str,
+    user: Subject<'_>,
     address: Option<IpAddr>,
     operation: Operation,
     kind: ResourceKind,

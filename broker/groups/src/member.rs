@@ -81,7 +81,9 @@ impl Member {
     pub(crate) fn may_match(&self, topic: TopicId, topics: &dyn Topics) -> bool {
         match &self.viewer {
             Some(Viewer::Unrestricted) => true,
-            Some(Viewer::User { name, address }) => topics.may_describe(name, *address, topic),
+            Some(Viewer::User { name, token_groups, address }) => {
+                topics.may_describe(name, token_groups, *address, topic)
+            }
             None => !topics.has_acls() || self.target.has_topic(topic),
         }
     }

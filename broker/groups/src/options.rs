@@ -105,8 +105,14 @@ pub trait Topics: Sync {
     /// Whether the cluster has any ACL.
     fn has_acls(&self) -> bool;
 
-    /// Whether the ACLs allow the user at this address to describe the topic.
-    fn may_describe(&self, user: &str, address: IpAddr, topic: TopicId) -> bool;
+    /// Whether the ACLs allow the user, with the groups of its token, at this address to describe the topic.
+    fn may_describe(
+        &self,
+        user: &str,
+        token_groups: &[String],
+        address: IpAddr,
+        topic: TopicId,
+    ) -> bool;
 
     /// The log end offset of a partition; `None` if this broker does not lead it.
     fn log_end(&self, at: TopicPartition) -> Option<Offset>;

@@ -11,6 +11,6 @@ use std::sync::Arc;
 pub enum Viewer {
     /// It may describe every topic.
     Unrestricted,
-    /// It may describe the topics that the ACLs allow for this user and address.
-    User { name: Arc<str>, address: IpAddr },
+    /// It may describe the topics that the ACLs allow for this user, the groups of its token, and this address.
+    User { name: Arc<str>, token_groups: Arc<[String]>, address: IpAddr },
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use thalweg_protocol::access::{Operation, ResourceKind};
 use thalweg_protocol::{Offset, TopicId, TopicPartition};
 
-use crate::cluster::{Image, Topic};
+use crate::cluster::{Image, Subject, Topic};
 use crate::partition::Table;
 use thalweg_groups::{TopicFacts, Topics};
 
@@ -49,8 +49,14 @@ impl Topics for ImageTopics {
         !self.image.access().acls().is_empty()
     }
 
-    fn may_describe(&self, user: &str, address: IpAddr, topic: TopicId) -> bool {
-        let acls = self.image.access().acls();
+    fn may_describe(
+        &self,
+        user: &str,
+        token_groups: &[String],
+        address: IpAddr,
+        topic: TopicId,
+    ) -> bool {
+        let (acls, user) = (self.image.access().acls(), Subject { user, groups: token_groups });
         self.name_of(topic).is_some_and(|name| {
             acls.decide(user, address, Operation::Describe, ResourceKind::Topic, name).is_allowed()
         })

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::listener::take;
 use super::listener_context::ListenerContext;
 use super::peers::PeerLinks;
+use crate::auth::ConsoleClient;
 use crate::cluster::Endpoint;
 use crate::config::{AccessMode, Address};
 
@@ -34,6 +35,11 @@ impl HttpApi {
     /// Cancelled when the broker stops serving clients.
     pub fn stopping(&self) -> CancellationToken {
         self.listener.stop.child_token()
+    }
+
+    /// The console's client at the OIDC provider, if the settings name that client. Waits until this broker has started.
+    pub async fn console_client(&self) -> Option<&ConsoleClient> {
+        self.listener.clients.wait().await.services.auth.authenticator.console_client()
     }
 
     /// Opens a stream, with TLS where it is needed, to the broker that advertises `address`. Waits until this broker has started.

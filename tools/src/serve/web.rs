@@ -7,18 +7,19 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::Request;
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::StatusCode;
 use axum::middleware::map_request;
 use futures_util::future::BoxFuture;
+use thalweg_broker::auth::HttpCredentials;
 use thalweg_broker::config::{AccessMode, Address, BrokerConfig, HttpApiMode, TlsMode};
 use thalweg_broker::{HttpApi, HttpCaller, HttpRefusal};
 use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::ScramHash;
 use thalweg_schemas::Decoder;
-use thalweg_web::{Access, Connection, HttpError, Login, Logins, Options};
+use thalweg_web::{Access, Connection, Credentials, HttpError, Login, Logins, Options};
 
-use super::commands;
+use super::{commands, provider};
 
 /// The default of the commands' `--timeout`.
 const API_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,6 +39,7 @@ pub(super) fn routes(
             AccessMode::Open => Access::Open(clients.anonymous.clone()),
             AccessMode::Report | AccessMode::Enforce => Access::Logins,
         },
+        provider: provider::of(&config.oidc, api),
         read_only: (config.http_api == HttpApiMode::Read)
             .then_some("set the broker's http_api to \"write\" to allow them"),
         is_local: config.http_api == HttpApiMode::Local,
@@ -93,7 +95,13 @@ struct BrokerLogins {
 }
 
 impl Logins for BrokerLogins {
-    fn check(&self, authorization: Option<HeaderValue>) -> BoxFuture<'_, Result<Login, HttpError>> {
+    fn check(&self, credentials: Option<Credentials>) -> BoxFuture<'_, Result<Login, HttpError>> {
+        let authorization = credentials.map(|credentials| match credentials {
+            Credentials::Password { user, password } => {
+                HttpCredentials::Password { user, password }
+            }
+            Credentials::Token(token) => HttpCredentials::Token(token),
+        });
         Box::pin(async move {
             let Some(user) = self.caller.log_in(authorization).await.map_err(to_error)? else {
                 let client = self.clients.anonymous.clone();

@@ -3,16 +3,19 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::http::HeaderValue;
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_client::ClientBuilder;
 use thalweg_schemas::Decoder;
 use tokio_util::sync::CancellationToken;
 
+use crate::credentials::Credentials;
 use crate::error::HttpError;
 
 pub struct Options {
     pub access: Access,
+    /// With [`Access::Logins`], the provider at which people may log in.
+    pub provider: Option<Arc<dyn Provider>>,
     /// If changes are refused, the sentence that says how to allow them.
     pub read_only: Option<&'static str>,
     /// Whether only this machine is served: no request may name another address or pass a proxy.
@@ -59,8 +62,26 @@ pub struct Connection {
 
 /// Checks credentials, and limits the failures of the connection's address.
 pub trait Logins: Send + Sync {
-    /// `authorization` is a value of the header of that name.
-    fn check(&self, authorization: Option<HeaderValue>) -> BoxFuture<'_, Result<Login, HttpError>>;
+    fn check(&self, credentials: Option<Credentials>) -> BoxFuture<'_, Result<Login, HttpError>>;
+}
+
+/// Reaches an OIDC provider as the console's client. An error with the status 401 is the provider's refusal.
+pub trait Provider: Send + Sync {
+    fn issuer(&self) -> &str;
+
+    fn client_id(&self) -> &str;
+
+    /// The address of the provider's login page, with these parameters and those of the client.
+    fn login_url<'a>(
+        &'a self,
+        parameters: &'a [(&'a str, &'a str)],
+    ) -> BoxFuture<'a, Result<String, HttpError>>;
+
+    /// The response of the token endpoint to a code or a refresh token.
+    fn tokens<'a>(
+        &'a self,
+        grant: &'a [(&'a str, &'a str)],
+    ) -> BoxFuture<'a, Result<Bytes, HttpError>>;
 }
 
 /// The result of a successful check.

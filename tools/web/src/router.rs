@@ -10,8 +10,9 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use bytes::Bytes;
 use thalweg_operations::Failure;
 
-use crate::caller::{Credentials, Visitor};
+use crate::caller::Visitor;
 use crate::changes::guard_changes;
+use crate::credentials::Credentials;
 use crate::error::HttpError;
 use crate::options::{Access, Options};
 use crate::origin::ListedOrigin;

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::caller::{Caller, Callers, Sessions};
 use crate::clock;
-use crate::options::{Access, Options};
+use crate::options::{Access, Options, Provider};
 
 /// The memory for the bodies of all requests.
 const BODIES_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -78,6 +78,11 @@ impl Web {
 
     pub(crate) fn has_logins(&self) -> bool {
         matches!(self.options().access, Access::Logins)
+    }
+
+    /// The provider at which people may log in.
+    pub(crate) fn provider(&self) -> Option<&Arc<dyn Provider>> {
+        self.options().provider.as_ref().filter(|_| self.has_logins())
     }
 
     pub(crate) fn decoder(&self) -> &Decoder {

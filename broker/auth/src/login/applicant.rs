@@ -56,7 +56,8 @@ impl Applicant {
     }
 
     pub fn identity(&self, session: &Session) -> Identity {
-        Identity::new(session.principal.clone(), self.address, &self.client_id)
+        let identity = Identity::new(session.principal.clone(), self.address, &self.client_id);
+        Identity { groups: session.groups(), ..identity }
     }
 
     /// The entry for this client in the broker's status.

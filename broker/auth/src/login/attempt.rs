@@ -97,7 +97,7 @@ impl Attempt {
             Ok(Step { session: None, .. }) => return step,
             Ok(Step { session: Some(session), .. }) => {
                 let login = login_of(self.mechanism);
-                self.authenticator.succeeded(&self.applicant, login, &session.principal);
+                self.authenticator.succeeded(&self.applicant, login, session);
             }
             Err(error) => self.record_failure(error),
         }
@@ -127,6 +127,7 @@ impl Attempt {
             (State::First, Mechanism::OAuthBearer) => (self.check_bearer(token).await?, Vec::new()),
             _ => return Err(LoginError::OutOfTurn),
         };
+        authenticator.refuse_group_name(&session.principal)?;
         turn.succeeded();
         Ok(Step { token, session: Some(session) })
     }
@@ -171,7 +172,7 @@ impl Attempt {
     async fn check_bearer(&self, token: &[u8]) -> Result<Session, LoginError> {
         let BearerLogin { authorization_id, token } = BearerLogin::parse(token)?;
         let issuer = self.authenticator.issuer.as_ref().ok_or(TokenError::Issuer)?;
-        let Bearer { user, lifetime } = issuer.check(token).await?;
+        let Bearer { user, groups, lifetime } = issuer.check(token).await?;
         if authorization_id.is_some_and(|identity| identity != user) {
             return Err(SaslError::OtherIdentity.into());
         }
@@ -180,7 +181,7 @@ impl Attempt {
             return Err(LoginError::OtherUser);
         }
         let begin = self.authenticator.clock.now();
-        Ok(Session { principal, basis: Basis::Token { begin, lifetime } })
+        Ok(Session { principal, basis: Basis::Token { begin, lifetime, groups: groups.into() } })
     }
 
     /// Unlike the client, the audit log may tell a wrong password from an unknown user.

@@ -6,6 +6,7 @@ use thalweg_base::Clock;
 use thalweg_base::config::Login;
 use thalweg_base::metrics::{LoginOutcome, SecurityMetrics};
 use thalweg_cluster::Image;
+use thalweg_protocol::access::TOKEN_GROUP_PREFIX;
 
 use super::applicant::Applicant;
 use super::backoff::Backoff;
@@ -16,7 +17,7 @@ use super::passwords::Passwords;
 use super::session::{Basis, Session};
 use crate::audit::{Audit, AuditEvent, AuditOutcome};
 use crate::identity::Principal;
-use crate::oidc::Issuer;
+use crate::oidc::{ConsoleClient, Issuer};
 use crate::options::AuthOptions;
 use crate::reload::Reloader;
 
@@ -25,6 +26,8 @@ pub struct Authenticator {
     pub(super) credentials: Credentials,
     pub(super) passwords: Passwords,
     pub(super) issuer: Option<Issuer>,
+    /// Whether ACLs for `Group:NAME` stand for the groups of tokens.
+    has_groups: bool,
     pub(super) backoff: Backoff,
     connections: Arc<UserConnections>,
     pub(super) clock: Arc<dyn Clock>,
@@ -44,6 +47,7 @@ impl Authenticator {
             credentials: Credentials::new(&config.access, reloader)?,
             passwords: Passwords::new(Arc::clone(clock), Arc::clone(metrics)),
             issuer: Issuer::start(options, reloader)?,
+            has_groups: config.oidc.groups_claim.is_some(),
             backoff: Backoff::new(runtime.clone(), Arc::clone(metrics)),
             connections: Arc::default(),
             clock: Arc::clone(clock),
@@ -52,19 +56,33 @@ impl Authenticator {
         })
     }
 
+    /// `None` unless the console logs people in at the issuer.
+    pub fn console_client(&self) -> Option<&ConsoleClient> {
+        self.issuer.as_ref()?.console_client()
+    }
+
     /// The session of a client that begins its requests without a mechanism: by its certificate, or anonymous.
     pub fn without_mechanism(&self, applicant: &Applicant) -> Result<Session, LoginError> {
-        let principal = applicant.implicit_principal().inspect_err(|error| {
-            let is_certificate = *error == LoginError::CertificateName;
+        let principal = applicant.implicit_principal();
+        let principal = principal.and_then(|it| self.refuse_group_name(&it).map(|()| it));
+        let principal = principal.inspect_err(|error| {
+            let is_certificate = *error != LoginError::Required;
             let login = if is_certificate { Login::Certificate } else { Login::Anonymous };
             self.failed(applicant, Some(login), None, &error.to_string());
         })?;
-        if principal == Principal::Anonymous {
+        let session = Session { principal, basis: Basis::Connection };
+        if session.principal == Principal::Anonymous {
             self.metrics.login(Login::Anonymous, LoginOutcome::Succeeded);
         } else {
-            self.succeeded(applicant, Login::Certificate, &principal);
+            self.succeeded(applicant, Login::Certificate, &session);
         }
-        Ok(Session { principal, basis: Basis::Connection })
+        Ok(session)
+    }
+
+    /// A user with the name of a group would have the group's rights without being a member.
+    pub(super) fn refuse_group_name(&self, principal: &Principal) -> Result<(), LoginError> {
+        let is_group = self.has_groups && principal.name().starts_with(TOKEN_GROUP_PREFIX);
+        if is_group { Err(LoginError::GroupName) } else { Ok(()) }
     }
 
     /// Counts a connection for its user, unless the user's quota is reached.
@@ -93,10 +111,11 @@ impl Authenticator {
         self.audit.record(&AuditEvent { principal, detail: cause, ..event });
     }
 
-    pub(super) fn succeeded(&self, applicant: &Applicant, login: Login, principal: &Principal) {
+    pub(super) fn succeeded(&self, applicant: &Applicant, login: Login, session: &Session) {
         self.metrics.login(login, LoginOutcome::Succeeded);
-        let (principal, event) = (&principal.to_string(), applicant.event(AuditOutcome::LoggedIn));
-        self.audit.record(&AuditEvent { principal, request: login.name(), ..event });
+        let (principal, detail) = (&session.principal.to_string(), &session.groups().join(", "));
+        let event = applicant.event(AuditOutcome::LoggedIn);
+        self.audit.record(&AuditEvent { principal, request: login.name(), detail, ..event });
     }
 
     /// Records a failed login. `principal` must exist: an unknown name may be a password in the wrong field.

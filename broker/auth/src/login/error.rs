@@ -35,6 +35,8 @@ pub enum LoginError {
         "expected Basic with USER:PASSWORD in Base64, or Bearer with a token, in the header Authorization"
     )]
     Header,
+    #[error("the user's name begins with `Group:`, which is reserved for the groups of tokens")]
+    GroupName,
     #[error("the new token is for another user; open a new connection")]
     OtherUser,
     #[error(

@@ -13,27 +13,51 @@ use super::credentials::Images;
 use super::error::LoginError;
 use super::session::Session;
 
-/// The session for one request with this header `Authorization`. May wait, as [`Attempt::step`] does.
+/// The credentials of a request, or of the console's form. Not `Debug`, so that no log can show a secret.
+pub enum HttpCredentials {
+    /// Unlike Basic, the form allows a colon in the user's name.
+    Password {
+        user: String,
+        password: String,
+    },
+    Token(String),
+    /// A header that is neither Basic nor Bearer.
+    Malformed,
+}
+
+impl HttpCredentials {
+    /// Reads a value of the header `Authorization`.
+    pub fn from_header(header: &[u8]) -> Self {
+        parse(header).unwrap_or(Self::Malformed)
+    }
+}
+
+/// The session for one request. May wait, as [`Attempt::step`] does.
 pub async fn log_in_over_http(
     authenticator: &Arc<Authenticator>,
     applicant: &Applicant,
     images: Images,
-    authorization: Option<&[u8]>,
+    credentials: Option<&HttpCredentials>,
 ) -> Result<Session, LoginError> {
-    let Some(header) = authorization else { return authenticator.without_mechanism(applicant) };
-    let (client, token) = parse(header).ok_or(LoginError::Header)?;
+    let (client, token) = match credentials {
+        None => return authenticator.without_mechanism(applicant),
+        Some(HttpCredentials::Password { user, password }) => ClientLogin::plain(user, password),
+        Some(HttpCredentials::Token(token)) => ClientLogin::bearer(token),
+        Some(HttpCredentials::Malformed) => return Err(LoginError::Header),
+    };
     let mechanism = client.mechanism().name();
     let mut attempt = Attempt::begin(authenticator, applicant, images, mechanism, None)?;
     attempt.step(&token).await?.session.ok_or(LoginError::OutOfTurn)
 }
 
-fn parse(header: &[u8]) -> Option<(ClientLogin, Vec<u8>)> {
+fn parse(header: &[u8]) -> Option<HttpCredentials> {
     let (scheme, value) = std::str::from_utf8(header).ok()?.split_once(' ')?;
     match scheme.to_ascii_lowercase().as_str() {
-        "bearer" => Some(ClientLogin::bearer(value.trim())),
+        "bearer" => Some(HttpCredentials::Token(value.trim().to_owned())),
         "basic" => {
             let pair = String::from_utf8(BASE64_STANDARD.decode(value.trim()).ok()?).ok()?;
-            pair.split_once(':').map(|(user, password)| ClientLogin::plain(user, password))
+            let (user, password) = pair.split_once(':')?;
+            Some(HttpCredentials::Password { user: user.to_owned(), password: password.to_owned() })
         }
         _ => None,
     }

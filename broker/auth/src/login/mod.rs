@@ -24,5 +24,5 @@ pub use attempt::{Attempt, Step};
 pub use authenticator::Authenticator;
 pub use connections::{TooManyConnections, UserConnection};
 pub use error::LoginError;
-pub use http::log_in_over_http;
+pub use http::{HttpCredentials, log_in_over_http};
 pub use session::Session;

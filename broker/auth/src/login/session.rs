@@ -1,5 +1,6 @@
 //! The result of a login.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
@@ -24,12 +25,21 @@ pub(super) enum Basis {
     Token {
         begin: Monotonic,
         lifetime: Duration,
+        groups: Arc<[String]>,
     },
 }
 
 impl Session {
     pub const fn principal(&self) -> &Principal {
         &self.principal
+    }
+
+    /// The groups of its token, as ACLs name them.
+    pub fn groups(&self) -> Arc<[String]> {
+        match &self.basis {
+            Basis::Token { groups, .. } => Arc::clone(groups),
+            Basis::Connection | Basis::Password(_) => Arc::default(),
+        }
     }
 
     /// The time from the login until the client has to log in again. Only with a token; at least a millisecond.
@@ -41,6 +51,6 @@ impl Session {
     }
 
     pub fn has_expired(&self, now: Monotonic) -> bool {
-        matches!(self.basis, Basis::Token { begin, lifetime } if now >= begin.plus(lifetime))
+        matches!(self.basis, Basis::Token { begin, lifetime, .. } if now >= begin.plus(lifetime))
     }
 }

@@ -1,11 +1,11 @@
-//! Gets an issuer's keys over HTTPS. Follows no redirect, and bounds size and time.
+//! The requests to an issuer, over HTTPS. Follows no redirect, and bounds size and time.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use serde::Deserialize;
-use thalweg_download::{Get, Url};
+use thalweg_download::{DownloadError, Request, Url};
 use thalweg_tls::Trust;
 use tokio::sync::watch;
 
@@ -15,6 +15,7 @@ use super::key_set::KeySet;
 const DOWNLOAD_MAX: Duration = Duration::from_secs(5);
 
 /// The place from which the keys come.
+#[derive(Clone)]
 pub(super) struct Download {
     pub(super) issuer: String,
     /// `None`: the issuer's discovery document names the URL.
@@ -23,9 +24,13 @@ pub(super) struct Download {
 }
 
 #[derive(Deserialize)]
-struct Discovery {
+pub(super) struct Discovery {
     issuer: String,
     jwks_uri: String,
+    /// An issuer that serves only programs has no such endpoint.
+    pub(super) authorization_endpoint: Option<String>,
+    pub(super) token_endpoint: Option<String>,
+    pub(super) token_endpoint_auth_methods_supported: Option<Vec<String>>,
 }
 
 impl Download {
@@ -33,36 +38,59 @@ impl Download {
         let download = async {
             let url = match &self.keys_url {
                 Some(url) => url.clone(),
-                None => self.discover().await?,
+                None => self.discover().await?.jwks_uri,
             };
             let keys = self.get(&url).await.and_then(|json| KeySet::parse(&json));
             keys.map_err(|error| format!("{url:?}: {error}"))
         };
-        let late = |_elapsed| format!("no answer within {DOWNLOAD_MAX:?}");
-        tokio::time::timeout(DOWNLOAD_MAX, download).await.map_err(late)?
+        within_deadline(download).await
     }
 
-    async fn discover(&self) -> Result<String, String> {
+    pub(super) async fn discover(&self) -> Result<Discovery, String> {
         let url = format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'));
         let json = self.get(&url).await.map_err(|error| format!("{url:?}: {error}"))?;
-        let Discovery { issuer, jwks_uri } = serde_json::from_slice(&json)
+        let discovery: Discovery = serde_json::from_slice(&json)
             .map_err(|_| format!("{url:?}: expected JSON with `issuer` and `jwks_uri`"))?;
-        if issuer != self.issuer {
+        let issuer = &discovery.issuer;
+        if *issuer != self.issuer {
             return Err(format!("{url:?} names the issuer {issuer:?}; set oidc.issuer to that"));
         }
-        Ok(jwks_uri)
+        Ok(discovery)
     }
 
     async fn get(&self, url: &str) -> Result<Bytes, String> {
-        let Some(url) = Url::parse(url).filter(Url::is_https) else {
-            return Err("expected a URL that begins with https://".to_owned());
-        };
-        let trust = Arc::clone(&self.trust.borrow());
+        let (url, trust) = (https_url(url)?, Arc::clone(&self.trust.borrow()));
         let accept = "application/json, application/jwk-set+json";
-        let request = Get { url: &url, accept, authorization: None, trust: Some(&trust) };
-        request.send().await.map_err(|error| {
-            let hint = if error.is_about_certificate() { "; see oidc.ca_file" } else { "" };
-            format!("{error}{hint}")
-        })
+        let request = Request { url: &url, accept, authorization: None, trust: Some(&trust) };
+        request.get().await.map_err(|error| explain(&error))
     }
+
+    pub(super) async fn post(
+        &self,
+        url: &Url,
+        authorization: Option<&str>,
+        form: String,
+    ) -> Result<Bytes, String> {
+        let trust = Arc::clone(&self.trust.borrow());
+        let request =
+            Request { url, accept: "application/json", authorization, trust: Some(&trust) };
+        request.post(form).await.map_err(|error| explain(&error))
+    }
+}
+
+pub(super) async fn within_deadline<T>(
+    request: impl Future<Output = Result<T, String>>,
+) -> Result<T, String> {
+    let late = |_elapsed| format!("no answer within {DOWNLOAD_MAX:?}");
+    tokio::time::timeout(DOWNLOAD_MAX, request).await.map_err(late)?
+}
+
+pub(super) fn https_url(url: &str) -> Result<Url, String> {
+    let url = Url::parse(url).filter(Url::is_https);
+    url.ok_or_else(|| "expected a URL that begins with https://".to_owned())
+}
+
+fn explain(error: &DownloadError) -> String {
+    let hint = if error.is_about_certificate() { "; see oidc.ca_file" } else { "" };
+    format!("{error}{hint}")
 }

@@ -11,6 +11,7 @@ use thalweg_tls::{KeyFile, Trust};
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
+use super::console_client::ConsoleClient;
 use super::download::Download;
 use super::key_set::KeySet;
 use super::token::{Bearer, TokenError, TokenRules};
@@ -30,6 +31,7 @@ const NO_USABLE_KEY: &str =
 pub(crate) struct Issuer {
     rules: TokenRules,
     keys: Keys,
+    console_client: Option<ConsoleClient>,
     clock: Arc<dyn Clock>,
 }
 
@@ -46,17 +48,27 @@ impl Issuer {
     ) -> Result<Option<Self>, String> {
         let config = &options.config.oidc;
         let Some(issuer) = config.issuer.as_deref() else { return Ok(None) };
+        let mut shared = None;
         let keys = if let Some(file) = config.jwks_file.clone() {
             let files = vec![file.clone()];
             Keys::File(reloader.watch("the keys of oidc.issuer", files, move || read_keys(&file))?)
         } else {
-            let download = download(issuer, config, reloader)?;
+            let download = shared.insert(download(issuer, config, reloader)?).clone();
             let (keys, refresher) = DownloadedKeys::new(Arc::clone(&options.metrics));
             options.spawn("oidc", async move { refresher.run(|| download.keys()).await });
             Keys::Downloaded(keys)
         };
+        let console_client = config.console_client_id.as_deref().map(|id| {
+            let download = shared.map_or_else(|| download(issuer, config, reloader), Ok)?;
+            ConsoleClient::new(id, download, options, reloader)
+        });
+        let console_client = console_client.transpose()?;
         let (rules, clock) = (TokenRules::new(issuer, config), Arc::clone(&options.clock));
-        Ok(Some(Self { rules, keys, clock }))
+        Ok(Some(Self { rules, keys, console_client, clock }))
+    }
+
+    pub(crate) const fn console_client(&self) -> Option<&ConsoleClient> {
+        self.console_client.as_ref()
     }
 
     /// May wait for a download.

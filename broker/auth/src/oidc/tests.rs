@@ -35,7 +35,7 @@ fn check(token: &str, keys: &[Value]) -> Result<Bearer, TokenError> {
 }
 
 fn alice() -> Bearer {
-    Bearer { user: "alice".into(), lifetime: Duration::from_secs(65) }
+    Bearer { user: "alice".into(), groups: Vec::new(), lifetime: Duration::from_secs(65) }
 }
 
 /// The lifetime in milliseconds of a token in which one claim is replaced, or removed by `null`.
@@ -98,6 +98,61 @@ fn foreign_token_is_refused() {
         assert_eq!(with_claim("aud", value), Err(TokenError::Audience));
     }
     assert!(with_claim("aud", json!(["a", "thalweg"])).is_ok());
+}
+
+/// Checks a token without an audience that has these further claims.
+fn check_with(config: &OidcConfig, mut claims: Value) -> Result<Bearer, TokenError> {
+    (claims["iss"], claims["sub"], claims["exp"]) = (json!(ISSUER), json!("alice"), json!(1060));
+    let signer = TokenSigner::new("a");
+    TokenRules::new(ISSUER, config).check(
+        &signer.sign(&claims),
+        &key_set(&[signer.public_key()]),
+        NOW,
+    )
+}
+
+#[test]
+fn token_without_audience_needs_a_listed_client() {
+    let config = OidcConfig { client_ids: vec![Text("shop".into())], ..Default::default() };
+    for (claims, expected) in [
+        (json!({"client_id": "shop"}), Ok(())),
+        (json!({"azp": "shop"}), Ok(())),
+        (json!({}), Err(TokenError::Client)),
+        (json!({"client_id": "blog", "azp": "shop"}), Err(TokenError::Client)),
+        (json!({"client_id": "shop", "aud": "payroll"}), Err(TokenError::Audience)),
+        (json!({"client_id": "shop", "aud": []}), Err(TokenError::Audience)),
+        (json!({"aud": "shop"}), Err(TokenError::Audience)),
+    ] {
+        assert_eq!(check_with(&config, claims.clone()).map(drop), expected, "{claims}");
+    }
+}
+
+#[test]
+fn groups_are_read_or_the_token_is_refused() {
+    for (claim, mut claims, expected) in [
+        (None, json!({"groups": ["a"]}), Ok("")),
+        (Some("groups"), json!({}), Ok("")),
+        (Some("groups"), json!({"groups": ["b", "*", "b"]}), Ok("Group:*|Group:b")),
+        (Some("groups"), json!({"groups": "a b"}), Ok("Group:a b")),
+        (Some("realm.roles"), json!({"realm": {"roles": ["a"]}}), Ok("Group:a")),
+        (Some("https://a.test/g"), json!({"https://a.test/g": ["a"]}), Ok("Group:a")),
+        (Some("groups"), json!({"groups": ["a", 1]}), Err(TokenError::Groups)),
+        (Some("groups"), json!({"groups": {"a": true}}), Err(TokenError::Groups)),
+        (
+            Some("groups"),
+            json!({"_claim_names": {"groups": "a"}}),
+            Err(TokenError::GroupsElsewhere),
+        ),
+    ] {
+        let config = OidcConfig {
+            audience: vec![Text("thalweg".into())],
+            groups_claim: claim.map(|name| Text(name.into())),
+            ..Default::default()
+        };
+        claims["aud"] = json!("thalweg");
+        let groups = check_with(&config, claims.clone()).map(|bearer| bearer.groups.join("|"));
+        assert_eq!(groups, expected.map(str::to_owned), "{claims}");
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use jsonwebtoken::{Algorithm, Validation, decode, decode_header};
 use serde_json::{Map, Value};
 use thalweg_base::config::OidcConfig;
 use thalweg_protocol::TimestampMs;
-use thalweg_protocol::access::check_user_name;
+use thalweg_protocol::access::{TOKEN_GROUP_PREFIX, check_user_name};
 
 use super::key_set::KeySet;
 use super::signatures::ensure_provider;
@@ -30,6 +30,16 @@ pub enum TokenError {
     Issuer,
     #[error("the token's `aud` is not in the broker's oidc.audience")]
     Audience,
+    #[error("the token has no `aud`, and its `client_id` is not in the broker's oidc.client_ids")]
+    Client,
+    #[error(
+        "the token's claim that the broker's oidc.groups_claim names is neither a text nor a list of texts"
+    )]
+    Groups,
+    #[error(
+        "the issuer has left the groups out of the token, probably because they are too many; let it send only the groups that are assigned to this application"
+    )]
+    GroupsElsewhere,
     #[error("the token has expired, or has no `exp`; get a new token")]
     Expired,
     #[error("the token is not valid yet; compare the clocks of broker and issuer")]
@@ -53,6 +63,8 @@ pub enum TokenError {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Bearer {
     pub(crate) user: String,
+    /// As ACLs name them, sorted and each once.
+    pub(crate) groups: Vec<String>,
     /// At least a millisecond: to Kafka's clients, zero means forever.
     pub(crate) lifetime: Duration,
 }
@@ -61,23 +73,33 @@ pub(crate) struct Bearer {
 #[derive(Debug)]
 pub(super) struct TokenRules {
     validation: Validation,
+    audience: Vec<String>,
+    client_ids: Vec<String>,
     user_claim: String,
+    groups_claim: Option<String>,
     clock_skew: Duration,
 }
 
 impl TokenRules {
     pub(super) fn new(issuer: &str, config: &OidcConfig) -> Self {
         ensure_provider();
-        let audience: Vec<&str> = config.audience.iter().map(|name| &**name).collect();
         let mut validation = Validation::default();
         validation.set_issuer(&[issuer]);
-        validation.set_audience(&audience);
-        // Otherwise a token without these claims would pass.
-        validation.set_required_spec_claims(&["iss", "aud"]);
+        // Otherwise a token without this claim would pass.
+        validation.set_required_spec_claims(&["iss"]);
         // The library would read the system's clock, and the session needs the remaining time anyway.
         validation.validate_exp = false;
-        let user_claim = String::from(&*config.claim);
-        Self { validation, user_claim, clock_skew: config.clock_skew_ms.duration() }
+        // The library knows no client ids.
+        validation.validate_aud = false;
+        let audience = config.audience.iter().chain(&config.console_client_id);
+        Self {
+            validation,
+            audience: audience.map(|name| name.0.clone()).collect(),
+            client_ids: config.client_ids.iter().map(|id| id.0.clone()).collect(),
+            user_claim: config.claim.0.clone(),
+            groups_claim: config.groups_claim.as_deref().map(str::to_owned),
+            clock_skew: config.clock_skew_ms.duration(),
+        }
     }
 
     pub(super) fn check(
@@ -87,13 +109,44 @@ impl TokenRules {
         now: TimestampMs,
     ) -> Result<Bearer, TokenError> {
         let claims = self.signed_claims(token, keys)?;
+        self.check_recipient(&claims)?;
         let lifetime = self.lifetime(&claims, now)?;
         let user = claims.get(&self.user_claim).and_then(Value::as_str);
         let user = user.filter(|user| check_user_name(user).is_ok()).ok_or(TokenError::User)?;
-        Ok(Bearer { user: user.to_owned(), lifetime })
+        Ok(Bearer { user: user.to_owned(), groups: self.groups(&claims)?, lifetime })
     }
 
-    /// Checks signature, issuer and audience.
+    /// A token that has an audience is meant for that audience only, whichever client has asked for the token.
+    fn check_recipient(&self, claims: &Claims) -> Result<(), TokenError> {
+        let (named, listed, error) = match claims.get("aud") {
+            Some(audience) => (texts(audience), &self.audience, TokenError::Audience),
+            None if self.client_ids.is_empty() => return Err(TokenError::Audience),
+            None => {
+                let client = claims.get("client_id").or_else(|| claims.get("azp"));
+                (client.and_then(texts), &self.client_ids, TokenError::Client)
+            }
+        };
+        let is_listed = |name: &str| listed.iter().any(|known| known == name);
+        if named.into_iter().flatten().any(is_listed) { Ok(()) } else { Err(error) }
+    }
+
+    /// Refuses a token whose groups cannot be read, because the token would escape their denials.
+    fn groups(&self, claims: &Claims) -> Result<Vec<String>, TokenError> {
+        let Some(claim) = &self.groups_claim else { return Ok(Vec::new()) };
+        let Some(value) = find(claims, claim).filter(|value| !value.is_null()) else {
+            // Entra ID sends one of these instead of a long list.
+            let is_elsewhere = claims.get("_claim_names").is_some_and(|it| it.get(claim).is_some())
+                || (claim == "groups" && claims.contains_key("hasgroups"));
+            return if is_elsewhere { Err(TokenError::GroupsElsewhere) } else { Ok(Vec::new()) };
+        };
+        let names = texts(value).ok_or(TokenError::Groups)?.into_iter();
+        let mut groups: Vec<_> = names.map(|name| format!("{TOKEN_GROUP_PREFIX}{name}")).collect();
+        groups.sort_unstable();
+        groups.dedup();
+        Ok(groups)
+    }
+
+    /// Checks signature and issuer.
     fn signed_claims(&self, token: &str, keys: &KeySet) -> Result<Claims, TokenError> {
         let header = decode_header(token).map_err(|_| TokenError::Form)?;
         if !matches!(header.alg, Algorithm::RS256 | Algorithm::PS256 | Algorithm::ES256) {
@@ -127,11 +180,26 @@ impl TokenRules {
     }
 }
 
+/// The claim with this name, which may be a URL, or else the nested claim with this path.
+fn find<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
+    claims.get(name).or_else(|| {
+        let (outer, inner) = name.split_once('.')?;
+        find(claims.get(outer)?.as_object()?, inner)
+    })
+}
+
+/// The content of a claim that is a text or a list of texts.
+fn texts(value: &Value) -> Option<Vec<&str>> {
+    match value {
+        Value::Array(items) => items.iter().map(Value::as_str).collect(),
+        _ => value.as_str().map(|only| vec![only]),
+    }
+}
+
 fn cause(error: &Error) -> TokenError {
     match error.kind() {
         ErrorKind::InvalidSignature => TokenError::Signature,
         ErrorKind::InvalidIssuer => TokenError::Issuer,
-        ErrorKind::InvalidAudience => TokenError::Audience,
         ErrorKind::MissingRequiredClaim(claim) | ErrorKind::InvalidClaimFormat(claim) => {
             if claim == "iss" { TokenError::Issuer } else { TokenError::Audience }
         }

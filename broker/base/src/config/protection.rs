@@ -1,5 +1,7 @@
 //! The protection that results from all settings together: that of each listener, contradictions, and gaps.
 
+use thalweg_protocol::access::TOKEN_GROUP_PREFIX;
+
 use super::broker::BrokerConfig;
 use super::http::HttpApiMode;
 use super::listener::Listener;
@@ -168,12 +170,27 @@ impl BrokerConfig {
         let oidc = &self.oidc;
         let is_https = |url: &str| url.starts_with("https://");
         let has_keys = oidc.jwks_url.is_some() || oidc.jwks_file.is_some();
+        let (has_console, has_groups) =
+            (oidc.console_client_id.is_some(), oidc.groups_claim.is_some());
+        let has_recipient = !oidc.audience.is_empty() || !oidc.client_ids.is_empty() || has_console;
+        let has_super_group =
+            self.access.super_users.iter().any(|user| user.0.starts_with(TOKEN_GROUP_PREFIX));
         let error = match oidc.issuer.as_deref() {
-            None if has_keys || !oidc.audience.is_empty() => {
+            _ if oidc.console_secret_file.is_some() && !has_console => {
+                "oidc.console_secret_file needs oidc.console_client_id"
+            }
+            None if has_keys || has_recipient || has_groups => {
                 "oidc.issuer is missing: tokens are only accepted from a named issuer"
             }
-            Some(_) if oidc.audience.is_empty() => {
-                "oidc.audience is missing: without it, tokens for the issuer's other services would be accepted"
+            Some(_) if !has_recipient => {
+                "oidc.audience is missing: without it, tokens for the issuer's other services would be accepted; \
+                 for tokens without an audience, set oidc.client_ids"
+            }
+            Some(issuer) if has_console && !is_https(issuer) => {
+                "oidc.console_client_id needs an oidc.issuer that begins with https://, where the console discovers the login"
+            }
+            Some(_) if has_groups && has_super_group => {
+                "access.super_users cannot name a group; use `thalweg user grant Group:NAME --admin`"
             }
             Some(_) if oidc.jwks_url.is_some() && oidc.jwks_file.is_some() => {
                 "oidc.jwks_url and oidc.jwks_file are both set: remove one of them"

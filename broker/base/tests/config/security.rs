@@ -125,6 +125,10 @@ fn setting_that_would_not_protect_is_refused() {
         (&format!("{ENFORCED}listeners = ['a:1?logins=OAUTHBEARER']"), "needs oidc.issuer"),
         (&token("issuer = 'https://a'"), "oidc.audience is missing"),
         (&token("audience = 'b'"), "oidc.issuer is missing"),
+        (&token("client_ids = 'b'"), "oidc.issuer is missing"),
+        (&token("groups_claim = 'b'"), "oidc.issuer is missing"),
+        (&token("console_secret_file = 's'"), "needs oidc.console_client_id"),
+        (&token("issuer = 'a'\nconsole_client_id = 'b'\njwks_file = 'k'"), "begins with https"),
         (&token("issuer = 'http://a'\naudience = 'b'"), "cannot be discovered"),
         (&token("issuer = 'a'\naudience = 'b'\njwks_url = 'http://a'"), "must begin with https"),
     ] {

@@ -7,7 +7,7 @@ use thalweg_protocol::access::Operation;
 use thalweg_protocol::native::{ExplainAccessRequest, ExplainAccessResponse};
 
 use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdict};
-use crate::cluster::Decision;
+use crate::cluster::{Decision, Subject};
 
 impl Call for ExplainAccessRequest {
     type Response = ExplainAccessResponse;
@@ -30,7 +30,17 @@ fn explain(
     let address = host.as_deref().map(parse_address).transpose()?;
     let image = services.metadata.image();
     let authorizer = &services.auth.authorizer;
-    let decision = authorizer.explain(&image, &user, address, operation, resource, &name);
+    let mut lines = user.split('\n');
+    let user = lines.next().unwrap_or_default();
+    // A broker that ignores the groups of tokens must not promise their rights.
+    let has_groups = services.config.oidc.groups_claim.is_some();
+    let groups: Vec<String> = lines.map(str::to_owned).collect();
+    if !groups.is_empty() && !has_groups {
+        let message = "this broker ignores the groups of tokens; set its oidc.groups_claim";
+        return Err(Failure::new(ErrorCode::InvalidRequest, message));
+    }
+    let subject = Subject { user, groups: &groups };
+    let decision = authorizer.explain(&image, subject, address, operation, resource, &name);
     Ok(ExplainAccessResponse {
         allowed: decision.is_none_or(Decision::is_allowed),
         super_user: decision.is_none(),

@@ -78,7 +78,8 @@ fn viewer(rights: &Rights) -> Viewer {
         return Viewer::Unrestricted;
     }
     let identity = rights.identity();
-    Viewer::User { name: identity.principal.name().into(), address: identity.address }
+    let (name, token_groups) = (identity.principal.name().into(), identity.groups.clone());
+    Viewer::User { name, token_groups, address: identity.address }
 }
 
 /// The same heartbeat, with the timeouts of the broker.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{ConnectInfo, Request, State};
+use axum::http::StatusCode;
 use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
-use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use thalweg_protocol::access::Operation;
@@ -14,7 +14,7 @@ use tokio::sync::SetOnce;
 
 use super::guarded::HttpPeer;
 use crate::api::Services;
-use crate::auth::{Applicant, LoginError, Resource, Session, log_in_over_http};
+use crate::auth::{Applicant, HttpCredentials, LoginError, Resource, Session, log_in_over_http};
 use crate::config::{AccessMode, BrokerConfig, HttpApiMode};
 use crate::server::listener_context::ClientService;
 use crate::server::login_policy::LoginPolicy;
@@ -44,7 +44,8 @@ pub(super) async fn check_access(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let authorization = request.headers().get(AUTHORIZATION).cloned();
+    let authorization =
+        request.headers().get(AUTHORIZATION).map(|it| HttpCredentials::from_header(it.as_bytes()));
     let caller = Caller { applicant: access.applicant(&peer), authorization };
     let name = match request.uri().path() {
         _ if access.mode == AccessMode::Open => None,
@@ -123,14 +124,14 @@ impl HttpAccess {
 
 pub(super) struct Caller {
     pub(super) applicant: Applicant,
-    pub(super) authorization: Option<HeaderValue>,
+    pub(super) authorization: Option<HttpCredentials>,
 }
 
 impl Caller {
     pub(super) async fn log_in(&self, services: &Services) -> Result<Session, HttpRefusal> {
         let (authenticator, images) = (&services.auth.authenticator, services.metadata.subscribe());
-        let header = self.authorization.as_ref().map(HeaderValue::as_bytes);
-        let login = log_in_over_http(authenticator, &self.applicant, images, header);
+        let login =
+            log_in_over_http(authenticator, &self.applicant, images, self.authorization.as_ref());
         let late = "too many logins are waiting; try again";
         let login = tokio::time::timeout(LOGIN_MAX, login).await;
         Ok(login.map_err(|_elapsed| HttpRefusal::new(StatusCode::TOO_MANY_REQUESTS, late))??)

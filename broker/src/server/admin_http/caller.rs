@@ -6,13 +6,13 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::StatusCode;
 use thalweg_protocol::access::{AclFilter, ScramHash, WILDCARD};
 
 use super::access::{Caller, HttpAccess, HttpRefusal};
 use super::guarded::HttpPeer;
-use crate::auth::{Applicant, Principal};
-use crate::cluster::Image;
+use crate::auth::{Applicant, HttpCredentials, Principal};
+use crate::cluster::{Image, Subject};
 
 /// The connection of a request. Each request to the program's routes has it as an extension.
 #[derive(Clone)]
@@ -42,10 +42,10 @@ impl HttpCaller {
         self.applicant.is_encrypted
     }
 
-    /// Checks a value of the header `Authorization`. Returns `None` for a caller who is admitted without a login.
+    /// Checks the credentials. Returns `None` for a caller who is admitted without a login.
     pub async fn log_in(
         &self,
-        authorization: Option<HeaderValue>,
+        authorization: Option<HttpCredentials>,
     ) -> Result<Option<HttpUser>, HttpRefusal> {
         let starting =
             || HttpRefusal::new(StatusCode::SERVICE_UNAVAILABLE, "the broker is starting");
@@ -66,8 +66,9 @@ impl HttpCaller {
         let _listed = services.auth.status.connected(applicant.key(&session));
         let (principal, image) = (session.principal(), services.metadata.image());
         let name = principal.name();
-        if services.auth.authorizer.rights(applicant.identity(&session)).is_restricted() {
-            refuse_host_acls(&image, name)?;
+        let rights = services.auth.authorizer.rights(applicant.identity(&session));
+        if rights.is_restricted() {
+            refuse_host_acls(&image, rights.identity().subject())?;
         }
         let lacks_sha_512 =
             image.access().user(name).is_some_and(|it| it.credential(ScramHash::Sha512).is_none());
@@ -77,8 +78,9 @@ impl HttpCaller {
 }
 
 /// The brokers would compare such an ACL with the address of this broker, and so grant rights that the caller does not have.
-fn refuse_host_acls(image: &Image, user: &str) -> Result<(), HttpRefusal> {
-    for filter in [user, WILDCARD].map(AclFilter::of_user) {
+fn refuse_host_acls(image: &Image, subject: Subject<'_>) -> Result<(), HttpRefusal> {
+    let user = subject.user;
+    for filter in subject.names().chain([WILDCARD]).map(AclFilter::of_user) {
         if image.access().acls().matching(&filter).any(|acl| acl.host != WILDCARD) {
             return Err(HttpRefusal::new(
                 StatusCode::FORBIDDEN,

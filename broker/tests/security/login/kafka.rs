@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
+use serde_json::json;
 use thalweg_broker::config::{AccessMode, Address, Listener, TlsMode};
+use thalweg_client::AccessChange;
 use thalweg_harness::TokenSigner;
-use thalweg_protocol::access::ScramHash;
+use thalweg_protocol::access::{Acl, Operation, Pattern, ScramHash};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_sasl::ClientLogin;
 
-use super::wire::{Login, Wire, admin_login, token, with_issuer};
+use super::wire::{ISSUER, Login, Wire, admin_client, admin_login, token, with_issuer};
 use crate::support::{ADMIN_PASSWORD, Secured};
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -41,6 +43,26 @@ async fn each_mechanism_gives_the_rights_of_its_user() {
         broker
             .audited(&[("outcome", "logged_in"), ("principal", principal), ("request", mechanism)])
             .await;
+    }
+}
+
+#[tokio::test]
+async fn each_new_token_replaces_the_groups() {
+    let (broker, signer) = with_issuer(AccessMode::Enforce);
+    let acls = [
+        Acl::allow("Group:ops", Operation::All, Pattern::cluster()),
+        Acl::deny("Group:interns", Operation::All, Pattern::cluster()),
+    ];
+    let changes = Vec::from(acls.map(AccessChange::AddAcl));
+    admin_client(&broker).admin().alter_access(changes).await.unwrap();
+    let mut wire = Wire::plain(&broker).await;
+    for (groups, is_admin) in
+        [(&["ops"][..], true), (&[], false), (&["ops", "dev"], true), (&["ops", "interns"], false)]
+    {
+        let claims = json!({"iss": ISSUER, "aud": "thalweg", "sub": "ada", "exp": u32::MAX, "groups": groups});
+        let response = wire.log_in(ClientLogin::bearer(&signer.sign(&claims))).await.unwrap();
+        assert_eq!(response.error_code, ErrorCode::NONE);
+        assert_eq!(wire.is_admin().await, is_admin, "{groups:?}");
     }
 }
 

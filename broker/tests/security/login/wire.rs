@@ -24,7 +24,7 @@ use tokio::net::TcpStream;
 
 use crate::support::{ADMIN_PASSWORD, Secured};
 
-const ISSUER: &str = "https://issuer.test";
+pub const ISSUER: &str = "https://issuer.test";
 
 /// The state of a login and its first token.
 pub type Login = (ClientLogin, Vec<u8>);
@@ -45,6 +45,7 @@ pub fn with_issuer(access: AccessMode) -> (Secured, TokenSigner) {
     broker.config.oidc.jwks_file = Some(broker.write("keys.json", &signer.key_set()));
     broker.config.oidc.issuer = Some(Text(ISSUER.into()));
     broker.config.oidc.audience = vec![Text("thalweg".into())];
+    broker.config.oidc.groups_claim = Some(Text("groups".into()));
     broker.config.oidc.clock_skew_ms = Millis::new(0);
     broker.start().unwrap();
     (broker, signer)

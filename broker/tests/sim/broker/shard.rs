@@ -208,7 +208,7 @@ impl Topics for ImageTopics {
         false
     }
 
-    fn may_describe(&self, _: &str, _: IpAddr, _: TopicId) -> bool {
+    fn may_describe(&self, _: &str, _: &[String], _: IpAddr, _: TopicId) -> bool {
         true
     }
 

@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use axum::http::HeaderValue;
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
@@ -21,8 +20,10 @@ const IDLE_MAX: Duration = Duration::from_hours(1);
 pub(super) struct CallerId([u8; 32]);
 
 impl CallerId {
-    pub(super) fn of(authorization: Option<&HeaderValue>) -> Self {
-        authorization.map_or_else(Self::default, |it| Self(Sha256::digest(it.as_bytes()).into()))
+    /// Each part is hashed separately, so that no character can move from a name to a password.
+    pub(super) fn of(parts: &[&str]) -> Self {
+        let add = |hash: Sha256, part: &&str| hash.chain_update(Sha256::digest(part));
+        Self(parts.iter().fold(Sha256::new(), add).finalize().into())
     }
 }
 

@@ -1,4 +1,6 @@
-//! The cookie with a session's id, or with the token of `thalweg console`.
+//! The console's cookies: with a session's id or the token of `thalweg console`, and with a login at the provider.
+
+use std::time::Duration;
 
 use axum::http::header::{COOKIE, FORWARDED, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue};
@@ -11,8 +13,7 @@ pub(super) struct Cookie {
 }
 
 impl Cookie {
-    pub(super) fn read(headers: &HeaderMap, is_encrypted: bool) -> Self {
-        let is_https = is_encrypted || is_forwarded_https(headers);
+    pub(super) fn read(name: &str, headers: &HeaderMap, is_https: bool) -> Self {
         // A login has an origin even if the proxy adds no header. Other requests have none, so the name cannot depend on it.
         let is_secure = is_https
             || headers.get(ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https://"));
@@ -20,7 +21,7 @@ impl Cookie {
         let port = host.and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
         // With this prefix, a browser accepts the cookie neither over plain HTTP nor from a sibling domain.
         let prefix = if is_https { "__Host-" } else { "" };
-        let name = format!("{prefix}thalweg-{}", port.unwrap_or_default());
+        let name = format!("{prefix}{name}-{}", port.unwrap_or_default());
         let value = headers.get_all(COOKIE).iter().find_map(|line| {
             // Other programs on this host may have set cookies that are not UTF-8.
             let line = String::from_utf8_lossy(line.as_bytes());
@@ -30,13 +31,17 @@ impl Cookie {
         Self { name, is_secure, value }
     }
 
-    /// The value of the header `Set-Cookie`. `token` is a result of `random_token`.
+    /// The value of the header `Set-Cookie`. `token` consists of visible ASCII characters.
     pub(super) fn set(&self, token: &str) -> HeaderValue {
         self.header(token, "")
     }
 
+    pub(super) fn set_for(&self, token: &str, lifetime: Duration) -> HeaderValue {
+        self.header(token, &format!("; Max-Age={}", lifetime.as_secs()))
+    }
+
     pub(super) fn clear(&self) -> HeaderValue {
-        self.header("", "; Max-Age=0")
+        self.set_for("", Duration::ZERO)
     }
 
     fn header(&self, value: &str, lifetime: &str) -> HeaderValue {
@@ -49,7 +54,7 @@ impl Cookie {
 }
 
 /// Whether the proxy next to the browser has ended TLS. A forged header only restricts the cookie of its sender.
-fn is_forwarded_https(headers: &HeaderMap) -> bool {
+pub(super) fn is_forwarded_https(headers: &HeaderMap) -> bool {
     let first = |name: &str| headers.get(name)?.to_str().ok()?.split(',').next();
     let forwarded = first(FORWARDED.as_str()).and_then(|element| {
         let mut pairs = element.split(';').filter_map(|pair| pair.trim().split_once('='));

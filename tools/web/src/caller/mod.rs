@@ -6,13 +6,11 @@
 mod cache;
 mod client;
 mod cookie;
-mod credentials;
+mod proof;
 mod sessions;
 mod visitor;
 
 pub(crate) use cache::Callers;
 pub(crate) use client::{Caller, Interruption};
-pub(crate) use credentials::Credentials;
-pub use credentials::random_token;
 pub(crate) use sessions::Sessions;
 pub(crate) use visitor::Visitor;

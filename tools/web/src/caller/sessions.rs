@@ -4,11 +4,12 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use axum::http::HeaderValue;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// A further session replaces the idlest session with the same credentials, or else the idlest of all.
+use super::proof::Proof;
+
+/// A further session replaces the idlest session of the same user, or else the idlest of all.
 const SESSIONS_MAX: usize = 1024;
 
 const IDLE_MAX: Duration = Duration::from_hours(1);
@@ -21,7 +22,8 @@ const AGE_MAX: Duration = Duration::from_hours(12);
 pub(crate) struct Sessions(Mutex<HashMap<String, Session>>);
 
 struct Session {
-    authorization: HeaderValue,
+    user: String,
+    proof: Proof,
     began: Instant,
     used: Instant,
     /// Stops the streams that were opened in this session.
@@ -41,27 +43,23 @@ impl Session {
 }
 
 impl Sessions {
-    pub(super) fn begin(&self, id: String, authorization: HeaderValue, now: Instant) {
+    pub(super) fn begin(&self, id: String, user: &str, proof: Proof, now: Instant) {
         let mut sessions = self.sessions();
         if sessions.len() >= SESSIONS_MAX {
-            let rank = |session: &Session| (session.authorization != authorization, session.used);
+            let rank = |session: &Session| (session.user != user, session.used);
             let evicted = sessions.iter().min_by_key(|(_, it)| rank(it)).map(|(id, _)| id.clone());
             sessions.remove(&evicted.unwrap_or_default());
         }
         let ended = CancellationToken::new();
-        sessions.insert(id, Session { authorization, began: now, used: now, ended });
+        sessions.insert(id, Session { user: user.to_owned(), proof, began: now, used: now, ended });
     }
 
-    /// The credentials of a session, as the header `Authorization` has them, and a token that its end cancels.
-    pub(super) fn resume(
-        &self,
-        id: &str,
-        now: Instant,
-    ) -> Option<(HeaderValue, CancellationToken)> {
+    /// The proof of a session, and a token that its end cancels.
+    pub(super) fn resume(&self, id: &str, now: Instant) -> Option<(Proof, CancellationToken)> {
         let mut sessions = self.sessions();
         let session = sessions.get_mut(id).filter(|session| session.is_valid(now))?;
         session.used = now;
-        Some((session.authorization.clone(), session.ended.clone()))
+        Some((session.proof.clone(), session.ended.clone()))
     }
 
     pub(super) fn end(&self, id: &str) {
@@ -81,12 +79,17 @@ impl Sessions {
 mod tests {
     use super::*;
     use crate::clock::now;
+    use crate::credentials::Credentials;
+
+    fn proof() -> Proof {
+        Proof::Given(Credentials::Token("token".to_owned()))
+    }
 
     #[test]
     fn session_ends_when_idle_or_old() {
         let (sessions, began) = (Sessions::default(), now());
         for id in ["idle", "busy"] {
-            sessions.begin(id.to_owned(), HeaderValue::from_static("a"), began);
+            sessions.begin(id.to_owned(), "a", proof(), began);
         }
         assert!(sessions.resume("idle", began + IDLE_MAX).is_none());
         let times = (1..100).map(|step| began + IDLE_MAX / 2 * step);
@@ -97,9 +100,9 @@ mod tests {
     #[test]
     fn many_logins_end_no_session_of_another_user() {
         let sessions = Sessions::default();
-        sessions.begin("first".to_owned(), HeaderValue::from_static("a"), now());
+        sessions.begin("first".to_owned(), "a", proof(), now());
         for id in 0..SESSIONS_MAX + 10 {
-            sessions.begin(id.to_string(), HeaderValue::from_static("b"), now());
+            sessions.begin(id.to_string(), "b", proof(), now());
         }
         assert_eq!(sessions.sessions().len(), SESSIONS_MAX);
         assert!(sessions.resume("first", now()).is_some());

@@ -1,18 +1,22 @@
 //! A request before its credentials are checked, and the check.
 
+use std::sync::Arc;
+
 use axum::extract::FromRequestParts;
-use axum::http::header::AUTHORIZATION;
+use axum::http::header::{AUTHORIZATION, HOST};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
 use subtle::ConstantTimeEq;
 
 use super::cache::CallerId;
 use super::client::Caller;
-use super::cookie::Cookie;
-use super::credentials::{Credentials, random_token};
+use super::cookie::{Cookie, is_forwarded_https};
+use super::proof::Proof;
 use crate::clock;
+use crate::credentials::{Credentials, random_token};
 use crate::error::HttpError;
-use crate::options::{Access, Connection};
+use crate::options::{Access, Connection, Provider};
+use crate::provider::{Callback, PendingLogin, RenewedToken};
 use crate::web::Web;
 
 /// The sender of a request, who may not be logged in.
@@ -21,16 +25,24 @@ pub(crate) struct Visitor {
     connection: Connection,
     authorization: Option<HeaderValue>,
     cookie: Cookie,
+    /// Holds a [`PendingLogin`].
+    login_cookie: Cookie,
+    /// The console's scheme and host, as the browser sees them.
+    origin: String,
 }
 
 impl Visitor {
     pub(crate) fn of(parts: &Parts, web: &Web) -> Result<Self, HttpError> {
         let connection = parts.extensions.get::<Connection>().ok_or_else(incomplete_setup)?;
+        let is_https = connection.is_encrypted || is_forwarded_https(&parts.headers);
+        let host = parts.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
         Ok(Self {
             web: web.clone(),
             connection: connection.clone(),
             authorization: parts.headers.get(AUTHORIZATION).cloned(),
-            cookie: Cookie::read(&parts.headers, connection.is_encrypted),
+            cookie: Cookie::read("thalweg", &parts.headers, is_https),
+            login_cookie: Cookie::read("thalweg-login", &parts.headers, is_https),
+            origin: format!("{}://{host}", if is_https { "https" } else { "http" }),
         })
     }
 
@@ -44,15 +56,56 @@ impl Visitor {
                 Ok(self.cookie.set(token))
             }
             (Access::Token { .. }, _) => Err(missing_token()),
-            (Access::Logins, credentials) => {
-                let (authorization, id) = (credentials.to_header()?, random_token()?);
-                self.check(Some(authorization.clone())).await?;
-                self.end_session();
-                let cookie = self.cookie.set(&id);
-                self.web.sessions().begin(id, authorization, clock::now());
-                Ok(cookie)
-            }
+            (Access::Logins, credentials) => self.begin_session(Proof::Given(credentials)).await,
         }
+    }
+
+    /// Returns the provider's login page, and the value of the header `Set-Cookie`.
+    pub(crate) async fn leave_for_provider(
+        &self,
+        next: &str,
+    ) -> Result<(String, HeaderValue), HttpError> {
+        let login = PendingLogin::new(next)?;
+        let url = login.url(self.provider()?.as_ref(), &self.origin).await?;
+        Ok((url, self.login_cookie.set_for(&login.to_cookie(), PendingLogin::AGE_MAX)))
+    }
+
+    /// The login to which the callback belongs, and the value of the header `Set-Cookie` that ends that login.
+    pub(crate) fn pending_login(
+        &self,
+        callback: &Callback,
+    ) -> Result<(PendingLogin, HeaderValue), HttpError> {
+        let login = PendingLogin::resume(self.login_cookie.value.as_deref(), callback)?;
+        Ok((login, self.login_cookie.clear()))
+    }
+
+    /// Begins a session with the provider's token. Returns the value of the header `Set-Cookie`.
+    pub(crate) async fn return_from_provider(
+        &self,
+        login: &PendingLogin,
+        callback: &Callback,
+    ) -> Result<HeaderValue, HttpError> {
+        let provider = self.provider()?;
+        let tokens = login.redeem(provider.as_ref(), &self.origin, callback).await?;
+        let token = Arc::new(RenewedToken::new(Arc::clone(provider), tokens));
+        self.begin_session(Proof::Renewed(CallerId::of(&[&random_token()?]), token)).await
+    }
+
+    fn provider(&self) -> Result<&Arc<dyn Provider>, HttpError> {
+        self.web.provider().ok_or_else(|| {
+            HttpError::not_found(
+                "this console has no login at a provider; see the broker's oidc.console_client_id",
+            )
+        })
+    }
+
+    async fn begin_session(&self, proof: Proof) -> Result<HeaderValue, HttpError> {
+        let id = random_token()?;
+        let caller = self.check(Some(proof.clone())).await?;
+        self.end_session();
+        let cookie = self.cookie.set(&id);
+        self.web.sessions().begin(id, caller.user().unwrap_or_default(), proof, clock::now());
+        Ok(cookie)
     }
 
     /// Ends the session. Returns the value of the header `Set-Cookie`.
@@ -77,7 +130,7 @@ impl Visitor {
                 let id = self.cookie.value.as_ref().filter(|_| self.authorization.is_none());
                 let session = id.and_then(|id| self.web.sessions().resume(id, clock::now()));
                 let (stored, ended) = session.unzip();
-                let checked = self.check(self.authorization.clone().or(stored)).await;
+                let checked = self.check(self.given()?.or(stored)).await;
                 // An open page would repeat a former password every few seconds.
                 if checked.as_ref().is_err_and(|error| error.status == StatusCode::UNAUTHORIZED) {
                     self.end_session();
@@ -94,23 +147,35 @@ impl Visitor {
         }
     }
 
-    async fn check(&self, authorization: Option<HeaderValue>) -> Result<Caller, HttpError> {
+    /// The credentials in the header `Authorization`.
+    fn given(&self) -> Result<Option<Proof>, HttpError> {
+        let Some(header) = &self.authorization else { return Ok(None) };
+        let credentials = Credentials::parse(header).ok_or_else(|| {
+            HttpError::unauthorized(
+                "expected Basic with USER:PASSWORD in Base64, or Bearer with a token, in the header Authorization",
+            )
+        })?;
+        Ok(Some(Proof::Given(credentials)))
+    }
+
+    async fn check(&self, proof: Option<Proof>) -> Result<Caller, HttpError> {
         let logins = self.connection.logins.as_ref().ok_or_else(incomplete_setup)?;
-        let login = logins.check(authorization.clone()).await?;
-        let id = CallerId::of(authorization.as_ref());
+        let credentials = match &proof {
+            Some(proof) => Some(proof.credentials().await?),
+            None => None,
+        };
+        let login = logins.check(credentials).await?;
+        let id = proof.as_ref().map(Proof::caller_id).unwrap_or_default();
         self.web.callers().get_or_create(id, clock::now(), || {
-            let malformed = || HttpError::unauthorized("the header Authorization is malformed");
-            let Some(header) = &authorization else {
+            let Some(proof) = proof else {
                 return Ok(Caller::new(login.user, Vec::new(), login.client)?);
             };
-            let credentials = Credentials::parse(header).ok_or_else(malformed)?;
-            let options = match credentials {
-                Credentials::Password { .. } => login.password_options,
-                Credentials::Token(_) => {
-                    ["--token-file", "/path/to/token"].map(str::to_owned).into()
-                }
+            let options = if proof.is_password() {
+                login.password_options
+            } else {
+                ["--token-file", "/path/to/token"].map(str::to_owned).into()
             };
-            Ok(Caller::new(login.user, options, credentials.apply(login.client))?)
+            Ok(Caller::new(login.user, options, proof.apply(login.client))?)
         })
     }
 }

@@ -1,22 +1,29 @@
-//! The page `/login`, and logging out.
+//! The page `/login`, the way to an OIDC provider and back, and logging out.
 
+use axum::http::Uri;
 use axum::http::header::SET_COOKIE;
-use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::response::{AppendHeaders, Html, IntoResponse, Redirect, Response};
 use maud::html;
 use serde::Deserialize;
 
 use super::ui::{self, Tone};
-use crate::caller::{Credentials, Visitor};
+use crate::caller::Visitor;
+use crate::credentials::Credentials;
 use crate::error::HttpError;
 use crate::extract::{Form, Query};
 use crate::link;
+use crate::provider::Callback;
 use crate::route::Route;
 use crate::web::Web;
+
+const PROVIDER_PATH: &str = "/login/provider";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::get("/login", page),
         Route::post("/login", log_in).changes_nothing(),
+        Route::get(PROVIDER_PATH, leave_for_provider),
+        Route::get(Callback::PATH, return_from_provider),
         Route::post("/logout", log_out).changes_nothing(),
     ]
 }
@@ -41,10 +48,10 @@ async fn page(web: Web, Query(query): Query<Parameters>) -> Response {
     if !web.has_logins() {
         return Redirect::to("/").into_response();
     }
-    form("", &query.next, None).into_response()
+    form(&web, "", &query.next, None).into_response()
 }
 
-async fn log_in(visitor: Visitor, Form(fields): Form<Fields>) -> Response {
+async fn log_in(web: Web, visitor: Visitor, Form(fields): Form<Fields>) -> Response {
     let Fields { user, password, token, next } = fields;
     let credentials = match token.trim() {
         "" => Credentials::Password { user: user.clone(), password },
@@ -52,7 +59,42 @@ async fn log_in(visitor: Visitor, Form(fields): Form<Fields>) -> Response {
     };
     match visitor.log_in(credentials).await {
         Ok(cookie) => ([(SET_COOKIE, cookie)], Redirect::to(link::local(&next))).into_response(),
-        Err(error) => (error.status, form(&user, &next, Some(&error))).into_response(),
+        Err(error) => failed(&web, &user, &next, &error),
+    }
+}
+
+/// A link leads here, because the content security policy keeps forms on this site.
+async fn leave_for_provider(
+    web: Web,
+    visitor: Visitor,
+    Query(query): Query<Parameters>,
+) -> Response {
+    if !web.has_logins() {
+        return Redirect::to("/").into_response();
+    }
+    match visitor.leave_for_provider(&query.next).await {
+        Ok((url, cookie)) => ([(SET_COOKIE, cookie)], Redirect::to(&url)).into_response(),
+        Err(error) => failed(&web, "", &query.next, &error),
+    }
+}
+
+async fn return_from_provider(web: Web, visitor: Visitor, uri: Uri) -> Response {
+    if !web.has_logins() {
+        return Redirect::to("/").into_response();
+    }
+    let callback = Callback::parse(uri.query().unwrap_or_default());
+    let (login, ended) = match visitor.pending_login(&callback) {
+        Ok(pending) => pending,
+        Err(error) => return failed(&web, "", "/", &error),
+    };
+    match visitor.return_from_provider(&login, &callback).await {
+        Ok(session) => {
+            let cookies = AppendHeaders([(SET_COOKIE, session), (SET_COOKIE, ended)]);
+            (cookies, Redirect::to(&login.next)).into_response()
+        }
+        Err(error) => {
+            ([(SET_COOKIE, ended)], failed(&web, "", &login.next, &error)).into_response()
+        }
     }
 }
 
@@ -60,7 +102,17 @@ async fn log_out(visitor: Visitor) -> Response {
     ([(SET_COOKIE, visitor.log_out())], Redirect::to("/login")).into_response()
 }
 
-fn form(user: &str, next: &str, error: Option<&HttpError>) -> Html<String> {
+fn failed(web: &Web, user: &str, next: &str, error: &HttpError) -> Response {
+    (error.status, form(web, user, next, Some(error))).into_response()
+}
+
+/// The name by which people know the provider.
+fn host_of(issuer: &str) -> &str {
+    issuer.trim_start_matches("https://").split('/').next().unwrap_or(issuer)
+}
+
+fn form(web: &Web, user: &str, next: &str, error: Option<&HttpError>) -> Html<String> {
+    let provider = web.provider().map(|provider| host_of(provider.issuer()));
     let body = html! {
         main.entrance {
             div.brand { (ui::logo()) "Thalweg" }
@@ -69,18 +121,24 @@ fn form(user: &str, next: &str, error: Option<&HttpError>) -> Html<String> {
                 @if let Some(error) = error {
                     div #login-error role="alert" { (ui::notice(Tone::Bad, &ui::prose(&error.message))) }
                 }
+                @if let Some(provider) = provider {
+                    a #provider .button.primary href=(link::with_query(PROVIDER_PATH, &[("next", next)])) autofocus[user.is_empty()] {
+                        "Log in with " (provider)
+                    }
+                    p.dim.alternative { "or with a password" }
+                }
                 input type="hidden" name="next" value=(next);
                 label.field {
                     span { "User" }
                     input #user name="user" value=(user) autocomplete="username" autocapitalize="none"
-                        spellcheck="false" autofocus[user.is_empty()];
+                        spellcheck="false" autofocus[user.is_empty() && provider.is_none()];
                 }
                 label.field {
                     span { "Password" }
                     input #password type="password" name="password" autocomplete="current-password"
                         autofocus[!user.is_empty()];
                 }
-                button.primary { "Log in" }
+                button.primary[provider.is_none()] { "Log in" }
                 details {
                     summary { "Use a token instead" }
                     label.field {

@@ -55,10 +55,16 @@ settings! {
     pub struct OidcConfig in "oidc" {
         /// The provider, exactly as in the claim `iss` of its tokens. Not set: tokens are not accepted.
         issuer: Option<Text> = None, Allowed::Form("a text such as \"https://login.example/realms/main\"");
-        /// A token must have one of these in its claim `aud`. Required with an issuer.
+        /// A token must have one of these in its claim `aud`.
         audience: Vec<Text> = Vec::new(), Allowed::Form("a list of texts such as \"thalweg\"");
+        /// A token without `aud`, such as an access token of Amazon Cognito, must have one of these in its claim
+        /// `client_id`, or else in `azp`.
+        client_ids: Vec<Text> = Vec::new(), Allowed::Form("a list of texts");
         /// The claim with the user's name.
         claim: Text = Text("sub".to_owned()), Allowed::Form("the name of a claim");
+        /// The claim with the user's groups. Their members get the rights of the user `Group:NAME`. Not set: groups are
+        /// ignored.
+        groups_claim: Option<Text> = None, Allowed::Form("the name of a claim, or a path such as \"realm_access.roles\"");
         /// The address of the provider's public keys. Not set: the issuer's discovery document names it.
         jwks_url: Option<Text> = None, Allowed::Form("a URL that begins with https://");
         /// A file with these keys, for brokers that cannot reach the provider.
@@ -67,6 +73,14 @@ settings! {
         ca_file: Option<PathBuf> = None, FILE;
         /// The allowed difference between the clocks of provider and broker.
         clock_skew_ms: Millis = Millis::seconds(30), Allowed::Time(Millis::new(0), Millis::minutes(10));
+        /// The console's client id at the provider. With it, the console offers a login at the provider, and the broker
+        /// accepts tokens for this audience, too.
+        console_client_id: Option<Text> = None, Allowed::Form("a text such as \"thalweg-console\"");
+        /// The file with that client's secret. Not set: the console is a public client.
+        console_secret_file: Option<PathBuf> = None, FILE;
+        /// The scopes that the console asks for besides "openid".
+        console_scopes: Vec<Text> = vec![Text("profile".to_owned()), Text("email".to_owned())],
+            Allowed::Form("a list of texts such as \"groups\"");
     }
 }
 

@@ -9,7 +9,11 @@ use super::rules::{Tester, heartbeat, join, target};
 use super::world::at;
 
 fn of_billing(beat: Heartbeat) -> Heartbeat {
-    let viewer = Viewer::User { name: "billing".into(), address: Ipv4Addr::LOCALHOST.into() };
+    let viewer = Viewer::User {
+        name: "billing".into(),
+        token_groups: [].into(),
+        address: Ipv4Addr::LOCALHOST.into(),
+    };
     Heartbeat { viewer, ..beat }
 }
 

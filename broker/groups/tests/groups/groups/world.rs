@@ -94,7 +94,13 @@ impl Topics for World {
         !self.describable.is_empty()
     }
 
-    fn may_describe(&self, user: &str, _address: IpAddr, topic: TopicId) -> bool {
+    fn may_describe(
+        &self,
+        user: &str,
+        _token_groups: &[String],
+        _address: IpAddr,
+        topic: TopicId,
+    ) -> bool {
         self.describable.contains(&(user, topic))
     }
 

@@ -8,16 +8,19 @@ use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use thalweg_client::ClientBuilder;
 use thalweg_operations::Failure;
 
-use crate::error::HttpError;
-
 /// Not `Debug`, so that no log can show a secret.
-pub(crate) enum Credentials {
-    Password { user: String, password: String },
+#[derive(Clone)]
+pub enum Credentials {
+    /// The name may have a colon, unless it comes from the header.
+    Password {
+        user: String,
+        password: String,
+    },
     Token(String),
 }
 
 impl Credentials {
-    pub(super) fn parse(authorization: &HeaderValue) -> Option<Self> {
+    pub(crate) fn parse(authorization: &HeaderValue) -> Option<Self> {
         let (scheme, value) = authorization.to_str().ok()?.split_once(' ')?;
         if scheme.eq_ignore_ascii_case("bearer") {
             return Some(Self::Token(value.trim().to_owned()));
@@ -28,20 +31,7 @@ impl Credentials {
         scheme.eq_ignore_ascii_case("basic").then_some(Self::Password { user, password })
     }
 
-    pub(super) fn to_header(&self) -> Result<HeaderValue, HttpError> {
-        let text = match self {
-            Self::Password { user, password } => {
-                format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}")))
-            }
-            Self::Token(token) => format!("Bearer {}", token.trim()),
-        };
-        let mut header = HeaderValue::try_from(text)
-            .map_err(|_| HttpError::unauthorized("the token contains a control character"))?;
-        header.set_sensitive(true);
-        Ok(header)
-    }
-
-    pub(super) fn apply(self, client: ClientBuilder) -> ClientBuilder {
+    pub(crate) fn apply(self, client: ClientBuilder) -> ClientBuilder {
         match self {
             Self::Password { user, password } => client.password(user, password),
             Self::Token(token) => client
