@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use thalweg_protocol::access::{Acl, AclFilter, Operation, Quota, ResourceKind};
+use thalweg_protocol::access::{
+    Acl, AclFilter, Operation, Quota, ResourceKind, TOKEN_GROUP_PREFIX,
+};
 use thalweg_protocol::native::{
     AccessChange, AlterAccessRequest, DescribeAccessRequest, DescribeAccessResponse,
     DescribeClusterRequest, DescribedBroker, DescribedUser, ExplainAccessRequest,
@@ -86,7 +88,22 @@ impl Admin {
         name: &str,
         host: Option<IpAddr>,
     ) -> Result<ExplainAccessResponse, AdminError> {
-        let (user, name, host) = (user.to_owned(), name.to_owned(), host.map(|it| it.to_string()));
+        self.explain_member_access(user, &[], operation, resource, name, host).await
+    }
+
+    /// Like [`explain_access`](Self::explain_access), for a user whose token lists these groups.
+    pub async fn explain_member_access(
+        &self,
+        user: &str,
+        groups: &[String],
+        operation: Operation,
+        resource: ResourceKind,
+        name: &str,
+        host: Option<IpAddr>,
+    ) -> Result<ExplainAccessResponse, AdminError> {
+        let mut lines = vec![user.to_owned()];
+        lines.extend(groups.iter().map(|group| format!("{TOKEN_GROUP_PREFIX}{group}")));
+        let (user, name, host) = (lines.join("\n"), name.to_owned(), host.map(|it| it.to_string()));
         let request = ExplainAccessRequest { user, host, operation, resource, name };
         self.router.ask_cluster("check a right", self.any(), &request, |it, _| Ok(it)).await
     }

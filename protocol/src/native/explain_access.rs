@@ -7,7 +7,7 @@ use crate::access::{Acl, Operation, ResourceKind};
 message! {
     /// Asks for the decision that the broker makes when it enforces access.
     pub struct ExplainAccessRequest {
-        /// The user.
+        /// The user. Further lines name the groups of its token, as `Group:NAME`.
         pub user: String,
         /// The client's IP address; without it, only ACLs for every host apply.
         pub host: Option<String>,

@@ -28,6 +28,9 @@ pub(crate) struct CanArgs {
     plain_topic: Option<String>,
     #[command(flatten)]
     resources: Resources,
+    /// A group that the user's token lists; may be repeated
+    #[arg(long, value_name = "NAME", value_parser = access::token_group)]
+    member_of: Vec<String>,
     /// The client's address (default: consider only ACLs for every host)
     #[arg(long, value_name = "IP")]
     host: Option<IpAddr>,
@@ -53,7 +56,9 @@ impl CanArgs {
             ));
         };
         let (user, operation, admin) = (&self.name, self.operation, self.connect.client()?.admin());
-        let decision = admin.explain_access(user, operation, *kind, resource, self.host).await?;
+        let decision = admin
+            .explain_member_access(user, &self.member_of, operation, *kind, resource, self.host)
+            .await?;
         let (allowed, super_user) = (decision.allowed, decision.super_user);
         if console.is_json() {
             let acl = decision.acl.as_ref().map(ShownAcl::from);

@@ -20,13 +20,14 @@ use crate::runtime::runtime;
 #[command(after_help = "Examples:\n  \
     thalweg user add billing --write orders --read 'payments.*'\n  \
     thalweg user grant billing --read refunds\n  \
+    thalweg user grant Group:analysts --read orders\n  \
     thalweg user can billing read refunds")]
 pub(crate) enum UserCommand {
     /// Add a user with a password and roles; prints ready settings for its clients
     Add(AddArgs),
     /// List all users with their roles
     List(Connect),
-    /// Give roles to a user, also to one that logs in with a certificate or token
+    /// Give roles to a user, also of a certificate or token, or as Group:NAME to a group of tokens
     Grant(RoleArgs),
     /// Take roles from a user
     Revoke(RoleArgs),

@@ -13,7 +13,7 @@ mod users;
 
 pub use acl_changes::{add_acls, remove_acls};
 pub use acls::{ShownAcl, pattern, shown};
-pub use names::{operation, topic_pattern, user_name};
+pub use names::{operation, token_group, topic_pattern, user_name};
 pub use quotas::{
     Limit, ShownQuota, byte_rate, quota_entity, quota_in_words, remove_quotas, set_quotas,
 };

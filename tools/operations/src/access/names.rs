@@ -1,6 +1,6 @@
 //! Parses users, topics and operations as people type them.
 
-use thalweg_client::access::{Operation, WILDCARD};
+use thalweg_client::access::{Operation, TOKEN_GROUP_PREFIX, WILDCARD, check_user_name};
 
 use crate::wording::MORE_TOPICS;
 
@@ -9,6 +9,19 @@ pub fn user_name(text: &str) -> Result<String, String> {
     match text.strip_prefix("User:").unwrap_or(text) {
         "" => Err("a user's name cannot be empty".to_owned()),
         name => Ok(name.to_owned()),
+    }
+}
+
+/// Parses the name of a token's group, with or without the prefix that ACLs need. Returns the name without the prefix.
+pub fn token_group(text: &str) -> Result<String, String> {
+    match text.strip_prefix(TOKEN_GROUP_PREFIX).unwrap_or(text) {
+        "" | WILDCARD => {
+            Err(format!("expected the name of one group, as in {TOKEN_GROUP_PREFIX}analysts"))
+        }
+        name => match check_user_name(&format!("{TOKEN_GROUP_PREFIX}{name}")) {
+            Ok(()) => Ok(name.to_owned()),
+            Err(error) => Err(error.to_string()),
+        },
     }
 }
 

@@ -1,10 +1,13 @@
 //! Adds and removes users, and changes their passwords and roles. Each change returns the ACLs
 //! that it concerns.
 
-use thalweg_client::access::{ADMIN, ANONYMOUS, Acl, AclFilter, check_user_name};
+use thalweg_client::access::{
+    ADMIN, ANONYMOUS, Acl, AclFilter, TOKEN_GROUP_PREFIX, check_user_name,
+};
 use thalweg_client::{AccessChange, Admin};
 
 use super::alter::{additions, alter, removals};
+use super::names::token_group;
 use super::roles::{Roles, blocking, is_own_prefix};
 use crate::wording::NO_ROLE;
 use crate::{Failure, FailureKind, Warned};
@@ -18,12 +21,20 @@ pub fn check_changeable(user: &str) -> Result<(), Failure> {
             "user admin is built in and has all rights; its password is in the brokers' `access.admin_password_file`",
         )),
         ANONYMOUS => Ok(()),
+        _ if user.starts_with(TOKEN_GROUP_PREFIX) => {
+            token_group(user).map(drop).map_err(Failure::usage)
+        }
         _ => check_user_name(user).map_err(|error| Failure::usage(error.to_string())),
     }
 }
 
 pub async fn add_user(admin: &Admin, user: &str, password: &str, roles: &Roles) -> Changed {
     check_changeable(user)?;
+    if user.starts_with(TOKEN_GROUP_PREFIX) {
+        return Err(Failure::usage(format!(
+            "{user} stands for a group of tokens, which has no password; `thalweg user grant` gives it roles"
+        )));
+    }
     let acls = roles.granted(user);
     check_overlap(admin, user, &acls).await?;
     let mut changes = additions(&acls);
@@ -74,7 +85,11 @@ pub async fn grant(admin: &Admin, user: &str, roles: &Roles) -> Changed {
     let lacks_password =
         user != ANONYMOUS && !admin.list_users().await?.iter().any(|it| it.name == user);
     let mut granted = alter(admin, additions(&acls), acls).await?;
-    if lacks_password {
+    if let Some(group) = user.strip_prefix(TOKEN_GROUP_PREFIX) {
+        granted.warnings.push(format!(
+            "the roles apply to tokens that list {group:?} in the claim that the brokers' `oidc.groups_claim` names"
+        ));
+    } else if lacks_password {
         granted.warnings.push(format!(
             "user {user} has no password, so the roles apply to certificates and tokens with this name"
         ));

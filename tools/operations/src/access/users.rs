@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::Admin;
-use thalweg_client::access::{ANONYMOUS, Acl, AclFilter, WILDCARD};
+use thalweg_client::access::{ANONYMOUS, Acl, AclFilter, TOKEN_GROUP_PREFIX, WILDCARD};
 
 use super::acls::{ShownAcl, shown};
 use super::roles::{is_blocked, summary};
@@ -30,6 +30,9 @@ impl ListedUser {
         match (self.user.as_str(), self.mechanisms.as_slice()) {
             (WILDCARD, _) => "any".to_owned(),
             (ANONYMOUS, _) => "none".to_owned(),
+            (name, []) if name.starts_with(TOKEN_GROUP_PREFIX) => {
+                "token with this group".to_owned()
+            }
             (_, []) => "certificate or token".to_owned(),
             (_, [only]) => format!("password ({only})"),
             _ => "password".to_owned(),
