@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -117,10 +117,14 @@ metrics-check: ## a real Prometheus over a broker under load, every alert, every
 	@scripts/debian-package.sh prometheus prometheus promtool
 	$(TEST) --test prometheus -- --include-ignored --nocapture
 
-# With THALWEG=FILE, these three take a program that is built.
+# With THALWEG=FILE, these four take a program that is built.
 browser-test: ## the console's tasks on three brokers, with and without login; needs Chromium and Python
 	@$(if $(THALWEG),,$(BUILD))
 	@python3 -B scripts/console/browser_test.py
+
+oidc-check: ## the console's login at a real OIDC provider; needs Chromium, Python, Node and OpenSSL
+	@$(if $(THALWEG),,$(BUILD))
+	@python3 -B scripts/console/real_provider.py
 
 api-check: ## Schemathesis against the OpenAPI document; needs Python: make api-check N=50 SEED=7
 	@$(if $(THALWEG),,$(BUILD))

@@ -15,6 +15,7 @@ import administration
 import checks
 from browser import Browser, Failure, chromium
 from cluster import cluster
+from provider import log_in_at_a_provider
 from records import RECORD_TASKS
 from scene import Scene, expect, fill
 from tasks import FIVE_TASKS, find_the_group_that_missed_records
@@ -28,6 +29,7 @@ WITH_LOGIN: list[Step] = [
     checks.foreign_page_reads_and_changes_nothing,
     checks.local_console_needs_its_token,
     checks.another_user_sees_only_its_topics,
+    log_in_at_a_provider,
 ]
 WITHOUT_LOGIN: list[Step] = [
     *RECORD_TASKS,

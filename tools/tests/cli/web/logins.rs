@@ -75,6 +75,22 @@ fn session_ends_with_logout_or_a_new_password() {
 }
 
 #[test]
+fn form_keeps_name_and_password_apart() {
+    let secured = Secured::start();
+    secured.write("long", "billing:a-long-password");
+    secured.write("short", "a-long-password");
+    secured.run("topic create orders secrets").good();
+    secured.run("user add team --read secrets --new-password-file long").good();
+    secured.run("user add team:billing --read orders --new-password-file short").good();
+    let https = Http::secured(&secured);
+    // In the header of Basic, both logins would be the same text.
+    let team = https.logged_in("team", "billing:a-long-password");
+    let billing = https.logged_in("team:billing", "a-long-password");
+    team.get(ORDERS).failed(403, &["User:team lacks"]);
+    billing.get(ORDERS).good();
+}
+
+#[test]
 fn logout_stops_only_the_streams_of_its_session() {
     let secured = Secured::start();
     secured.run("topic create orders").good();

@@ -6,6 +6,7 @@ mod exposure;
 mod groups;
 pub mod http;
 mod logins;
+mod provider;
 mod records;
 mod requests;
 mod schemas;

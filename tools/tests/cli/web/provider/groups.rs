@@ -1,0 +1,63 @@
+//! The rights of a token's groups, and what `user can` says about them.
+
+use serde_json::json;
+
+use super::stand_in::StandIn;
+use crate::web::http::Http;
+
+#[test]
+fn groups_grant_and_denials_win() {
+    let provider = StandIn::start();
+    let secured = provider.broker();
+    let token = provider.token(&json!({"groups": ["analysts", "interns"]}));
+    secured.write("token", &token);
+    secured.run("produce orders").good();
+    let https = Http::secured(&secured).header("Authorization", &format!("Bearer {token}"));
+    for (change, may_read) in [
+        ("user list", true),
+        ("acl add Group:interns read --topic orders --deny", false),
+        ("acl remove Group:interns read --topic orders --deny", true),
+        ("user block ada", false),
+        ("user unblock ada", true),
+        ("user revoke Group:analysts --read orders", false),
+        ("user grant ada --read orders", true),
+        ("user block Group:interns", false),
+    ] {
+        secured.run(change).good();
+        for line in [
+            "consume orders --token-file token",
+            "user can ada read orders --member-of analysts --member-of Group:interns",
+        ] {
+            let ran = secured.run(line);
+            if may_read { drop(ran.good()) } else { drop(ran.failed(1, &[])) }
+        }
+        let status = https.get("/v1/topics/orders/records").status;
+        assert_eq!(status, if may_read { 200 } else { 403 }, "{change}");
+    }
+    secured.broker.log_until("Group:analysts, Group:interns");
+}
+
+#[test]
+fn only_members_get_the_rights_of_a_group() {
+    let provider = StandIn::start();
+    let secured = provider.broker();
+    secured.run("user grant Group:shop --write orders").good();
+    secured.run("user grant billing --write orders").good();
+    let produce = |claims| {
+        secured.write("token", provider.token(&claims));
+        secured.run("produce orders --token-file token")
+    };
+    produce(json!({"groups": "shop"})).good();
+    produce(json!({"groups": ["billing", "admin", "*", "Shop"]})).failed(1, &["User:ada lacks"]);
+    produce(json!({"sub": "Group:shop"})).failed(1, &["reserved for the groups"]);
+    secured.run("user add Group:shop").failed(2, &["user grant"]);
+    secured.run("user grant Group:* --admin").failed(2, &["one group"]);
+
+    // The brokers would see their own address instead of the caller's.
+    secured.run("acl add Group:analysts read --topic salaries --host 127.0.0.1").good();
+    let bearer = format!("Bearer {}", provider.token(&json!({})));
+    Http::secured(&secured)
+        .header("Authorization", &bearer)
+        .get("/v1/topics")
+        .failed(403, &["host"]);
+}

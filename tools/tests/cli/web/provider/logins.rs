@@ -1,0 +1,118 @@
+//! The way from the console to the provider and back.
+
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use serde_json::{Value, json};
+
+use super::stand_in::StandIn;
+use crate::web::http::{Http, Reply};
+
+const ORDERS: &str = "/v1/topics/orders/records";
+
+/// Returns the browser with its cookie, and the path to which the provider sends the browser.
+fn begin(https: &Http, provider: &StandIn, next: &str, claims: Value) -> (Http, String) {
+    let reply = https.get(&format!("/login/provider?next={next}"));
+    (https.with_cookie_of(&reply), provider.approve(reply.header("location").unwrap(), claims))
+}
+
+fn log_in(https: &Http, provider: &StandIn, next: &str, claims: Value) -> Reply {
+    let (browser, callback) = begin(https, provider, next, claims);
+    browser.get(&callback)
+}
+
+#[test]
+fn login_leads_back_to_the_page_on_this_site() {
+    let provider = StandIn::start();
+    let secured = provider.broker();
+    let https = Http::secured(&secured);
+    assert!(https.get("/login?next=/topics").text().contains("/login/provider?next=%2Ftopics"));
+    let reply = log_in(&https, &provider, "/topics", json!({}));
+    assert_eq!(reply.header("location"), Some("/topics"), "{}", reply.text());
+    let ada = https.with_cookie_of(&reply);
+    ada.get(ORDERS).good();
+    ada.get("/v1/topics/salaries/records").failed(403, &["User:ada lacks"]);
+
+    let long = format!("/{}", "a".repeat(3000));
+    for next in ["//foreign.test", "https://foreign.test", "/%5Cforeign.test", &long] {
+        assert_eq!(log_in(&https, &provider, next, json!({})).header("location"), Some("/"));
+    }
+    let reply = https.get("/login/provider");
+    let cookie = reply.header("set-cookie").unwrap();
+    assert!(["__Host-", "HttpOnly", "Secure", "Max-Age=900"].iter().all(|it| cookie.contains(it)));
+    let (kept, _) = cookie.split_once('.').unwrap();
+    let edited = format!("{kept}.{}", BASE64_URL_SAFE_NO_PAD.encode("//foreign.test"));
+    let callback = provider.approve(reply.header("location").unwrap(), json!({}));
+    assert_eq!(https.header("Cookie", &edited).get(&callback).header("location"), Some("/"));
+}
+
+#[test]
+fn callback_works_once_and_only_in_its_browser() {
+    let provider = StandIn::start();
+    let secured = provider.broker();
+    let https = Http::secured(&secured);
+    let [(first, callback), (second, other)] =
+        [(); 2].map(|()| begin(&https, &provider, "/", json!({})));
+    https.get(&callback).failed(400, &["no login under way"]);
+    let refused = second.get(&callback).failed(400, &["not for the latest login"]);
+    assert_eq!(refused.header("set-cookie"), None);
+    assert_eq!(first.get(&callback).status, 303);
+    first.get(&callback).failed(401, &["invalid_grant"]);
+
+    // With its own state, a browser still lacks the verifier for the code of another browser.
+    let (_, foreign) = begin(&https, &provider, "/", json!({}));
+    let mixed =
+        format!("{}&{}", foreign.split_once('&').unwrap().0, other.split_once('&').unwrap().1);
+    second.get(&mixed).failed(401, &["invalid_grant"]);
+}
+
+#[test]
+fn each_failure_has_a_page_with_its_cause() {
+    let mut provider = StandIn::start();
+    let secured = provider.broker();
+    let https = Http::secured(&secured);
+    for (claims, status, cause) in [
+        (json!({"nonce": "other"}), 401, "nonce"),
+        (json!({"aud": "other"}), 502, "oidc.console_client_id"),
+        (json!({"iat": null}), 502, "not a signed JWT"),
+        (json!({"iss": "https://other.test"}), 401, "oidc.issuer"),
+        (json!({"exp": 1000, "iat": 0}), 401, "expired"),
+        (json!({"sub": "admin"}), 401, "reserved"),
+        (json!({"groups": 1}), 401, "oidc.groups_claim"),
+    ] {
+        let page = log_in(&https, &provider, "/", claims).failed(status, &[cause, "Log in with"]);
+        assert!(page.header("set-cookie").unwrap().contains("Max-Age=0"));
+    }
+    let (browser, callback) = begin(&https, &provider, "/", json!({}));
+    let denied = format!("{callback}&error=access_denied&error_description=%3Cb%3E");
+    browser.get(&denied).failed(401, &["access_denied (&lt;b&gt;)"]);
+    browser.get(&callback.replace("code=", "other=")).failed(400, &["no code"]);
+    provider.stop();
+    browser.get(&callback).failed(503, &["cannot use its oidc.issuer"]);
+}
+
+#[test]
+fn session_follows_the_provider() {
+    let mut provider = StandIn::start();
+    let secured = provider.broker();
+    let https = Http::secured(&secured);
+    // Each request renews a token that has no lifetime between `iat` and `exp`.
+    let session = |provider: &StandIn| {
+        https.with_cookie_of(&log_in(&https, provider, "/", json!({"iat": u32::MAX})))
+    };
+    let ada = session(&provider);
+    ada.get(ORDERS).good();
+    provider.change("groups", &json!([]));
+    ada.get(ORDERS).failed(403, &["User:ada lacks"]);
+    provider.change("groups", &json!(["analysts"]));
+    ada.get(ORDERS).good();
+    provider.revoke_all();
+    ada.get(ORDERS).failed(401, &["invalid_grant"]);
+
+    let replaced = session(&provider);
+    provider.change("sub", &json!("bob"));
+    replaced.get(ORDERS).failed(401, &["another user"]);
+
+    let during_outage = session(&provider);
+    provider.stop();
+    during_outage.get(ORDERS).good();
+}
