@@ -1451,7 +1451,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Broker one cannot use a changed certificate, secret or password.'
-              description: 'It keeps the earlier content, and would not start again.'
+              description: 'It keeps the earlier content. After a restart it would fail, or lock clients out.'
 
   - name: ThalwegLoginsFailing is silent
     interval: 1m

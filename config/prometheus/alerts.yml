@@ -404,7 +404,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'Broker {{ $labels.instance }} cannot use a changed certificate, secret or password.'
-          description: 'It keeps the earlier content, and would not start again.'
+          description: 'It keeps the earlier content. After a restart it would fail, or lock clients out.'
 
       - alert: ThalwegLoginsFailing
         expr: 'sum by (job, instance) (rate(thalweg_logins_total{outcome="failed"}[10m])) > 1'

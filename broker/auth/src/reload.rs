@@ -60,11 +60,22 @@ impl Reloader {
         files: Vec<PathBuf>,
         load: impl Fn() -> Result<T, E> + Send + Sync + 'static,
     ) -> Result<watch::Receiver<Arc<T>>, E> {
+        self.watch_comparing(subject, files, move |_in_use| load())
+    }
+
+    /// Like [`Self::watch`], but a reload gets the value in use, so that it can refuse a worse value.
+    pub fn watch_comparing<T: Send + Sync + 'static, E: Display>(
+        &self,
+        subject: &str,
+        files: Vec<PathBuf>,
+        load: impl Fn(Option<&T>) -> Result<T, E> + Send + Sync + 'static,
+    ) -> Result<watch::Receiver<Arc<T>>, E> {
         // Before loading, so that a change in between is found later.
         let in_use = contents(&files);
-        let (sender, receiver) = watch::channel(Arc::new(load()?));
+        let (sender, receiver) = watch::channel(Arc::new(load(None)?));
         let load = Box::new(move || -> Result<Publish, String> {
-            let (value, sender) = (load().map_err(|error| error.to_string())?, sender.clone());
+            let (current, sender) = (Arc::clone(&sender.borrow()), sender.clone());
+            let value = load(Some(&*current)).map_err(|error| error.to_string())?;
             Ok(Box::new(move || drop(sender.send_replace(Arc::new(value)))))
         });
         let subject = subject.to_owned();

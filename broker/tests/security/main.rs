@@ -16,6 +16,7 @@ mod brokers;
 mod caller;
 mod login;
 mod quotas;
+mod renewals;
 mod rights;
 mod sockets;
 mod start;

@@ -208,6 +208,7 @@ async fn new_certificate_leaves_connections_open() {
     logged(&log, &["cannot reload", &at.to_string(), "tls.cert_file"]).await;
     open(&at, &keys.ca, None).await.unwrap();
 
+    keys.write("ca.pem", &format!("{}{}", keys.ca.pem().certificate, next.pem().certificate));
     keys.install(&renewed);
     until_async("the new certificate", async || open(&at, &next, None).await.map(drop)).await;
     assert_eq!(open(&at, &keys.ca, None).await.err(), Some(Cause::UnknownIssuer));

@@ -61,6 +61,8 @@ pub enum Problem {
     },
     /// Has the reason.
     UnsupportedCrl(String),
+    /// Clients that accept the certificate in use would refuse this certificate. Has the reasons.
+    Worse(Vec<String>),
 }
 
 impl FileError {
@@ -159,6 +161,10 @@ impl Problem {
             Self::UnsupportedCrl(reason) => format!(
                 "its revocation list is not supported ({reason}); use a complete list of version \
                  2, which `openssl ca -gencrl` writes if its configuration sets `crlnumber`"
+            ),
+            Self::Worse(reasons) => format!(
+                "the change would lock clients out: {}. If the change is intended, a restart applies it",
+                reasons.join("; ")
             ),
         }
     }

@@ -99,8 +99,29 @@ impl Identity {
         Ok(())
     }
 
+    /// The subject of the CA that has issued the last certificate of the chain. The other side needs
+    /// its own copy of that CA.
+    pub fn last_issuer(&self) -> &str {
+        self.chain.last().unwrap_or(self.certificate()).issuer()
+    }
+
+    /// The certificates of the chain behind the leaf.
+    pub fn intermediates(&self) -> &[Certificate] {
+        &self.chain[1..]
+    }
+
+    /// Ends the chain before its first CA that is not valid at `now`. Bundles often keep the
+    /// cross-certificate of their root after it has expired.
+    #[must_use]
+    pub fn without_outdated_issuers(&self, now: SystemTime) -> Self {
+        let is_valid = |issuer: &&Certificate| (issuer.starts()..=issuer.expires()).contains(&now);
+        let length = 1 + self.intermediates().iter().take_while(is_valid).count();
+        let key = CertifiedKey::new(self.chain()[..length].to_vec(), Arc::clone(&self.key.key));
+        Self { file: self.file.clone(), chain: self.chain[..length].to_vec(), key: Arc::new(key) }
+    }
+
     /// Fails if every client would refuse a server with this certificate.
-    pub(crate) fn check_for_server(&self) -> Result<(), FileError> {
+    pub fn check_for_server(&self) -> Result<(), FileError> {
         let parsed = self.certificate().parsed();
         let usage = parsed.extended_key_usage().ok().flatten();
         if usage.is_some_and(|usage| !usage.value.server_auth) {

@@ -42,4 +42,4 @@ pub use self::identity::Identity;
 pub use self::key_file::KeyFile;
 pub use self::stream::{Detached, ReadHalf, Stream, WRITE_BYTES_MAX, WriteHalf};
 pub use self::trust::Trust;
-pub use self::verifier::ClientVerifier;
+pub use self::verifier::{ClientVerifier, verify_server_chain};

@@ -23,6 +23,8 @@ pub struct Trust {
     pub(crate) authorities: Arc<RootCertStore>,
     pub(crate) pinned: Arc<RootCertStore>,
     pinned_certificates: Arc<[Certificate]>,
+    /// Empty for the system's CAs, which are all roots.
+    authority_certificates: Arc<[Certificate]>,
     expires: Option<SystemTime>,
 }
 
@@ -55,6 +57,7 @@ impl Trust {
             authorities: store(&authorities)?,
             pinned: store(&pinned)?,
             pinned_certificates: pinned.into(),
+            authority_certificates: authorities.into(),
             expires,
         })
     }
@@ -73,6 +76,7 @@ impl Trust {
             authorities: Arc::new(authorities),
             pinned: Arc::new(RootCertStore::empty()),
             pinned_certificates: Arc::new([]),
+            authority_certificates: Arc::new([]),
             expires: None,
         })
     }
@@ -80,6 +84,12 @@ impl Trust {
     /// The time at which the last certificate of the file expires. `None` for the system's CAs.
     pub fn expires(&self) -> Option<SystemTime> {
         self.expires
+    }
+
+    /// Whether the CA with this subject is listed, but not as a root.
+    pub fn has_intermediate(&self, subject: &str) -> bool {
+        let named = || self.authority_certificates.iter().filter(|it| it.subject() == subject);
+        named().next().is_some() && !named().any(Certificate::is_self_issued)
     }
 
     pub(crate) fn pins(&self, leaf: &CertificateDer<'_>) -> bool {

@@ -168,6 +168,30 @@ impl ClientCertVerifier for CertificateRequest {
     verify_signatures!();
 }
 
+/// Verifies the chain of a server, leaf first, as a client with `trust` would. Ignores its names.
+pub fn verify_server_chain(
+    trust: &Trust,
+    chain: &[CertificateDer<'_>],
+    now: SystemTime,
+) -> Result<(), HandshakeError> {
+    let (leaf, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+    let now = UnixTime::since_unix_epoch(Date(now).since_1970());
+    verify_issuers(trust, leaf, intermediates, now)?;
+    Ok(())
+}
+
+fn verify_issuers<'a>(
+    trust: &Trust,
+    leaf: &'a CertificateDer<'a>,
+    intermediates: &[CertificateDer<'_>],
+    now: UnixTime,
+) -> Result<ParsedCertificate<'a>, Error> {
+    let roots = if trust.pins(leaf) { &trust.pinned } else { &trust.authorities };
+    let leaf = ParsedCertificate::try_from(leaf)?;
+    verify_server_cert_signed_by_trust_anchor(&leaf, roots, intermediates, now, algorithms().all)?;
+    Ok(leaf)
+}
+
 #[derive(Debug)]
 pub(crate) struct ServerVerifier(pub(crate) Trust);
 
@@ -180,15 +204,7 @@ impl ServerCertVerifier for ServerVerifier {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let roots = if self.0.pins(leaf) { &self.0.pinned } else { &self.0.authorities };
-        let leaf = ParsedCertificate::try_from(leaf)?;
-        verify_server_cert_signed_by_trust_anchor(
-            &leaf,
-            roots,
-            intermediates,
-            now,
-            algorithms().all,
-        )?;
+        let leaf = verify_issuers(&self.0, leaf, intermediates, now)?;
         verify_server_name(&leaf, name)?;
         Ok(ServerCertVerified::assertion())
     }

@@ -79,7 +79,8 @@ fn listener_overrides_mode_and_certificate() {
     let modes: Vec<_> = tls.iter().map(|it| it.as_ref().map(|it| it.mode.name())).collect();
     assert_eq!(modes, [Some("required"), None, Some("mutual"), Some("required")]);
     let files = ["cert.pem", "key.pem", "password", "clients.pem"].map(Path::new);
-    assert_eq!(tls[0].as_ref().unwrap().files(), files);
+    let first = tls[0].as_ref().unwrap();
+    assert_eq!([first.keys.files(), first.client_files()].concat(), files);
     let own = &tls[3].as_ref().unwrap().keys;
     assert_eq!(own.key_file, Path::new("own.p12"));
     assert!(matches!(&own.password, Some(Password::Inline(it)) if it.expose() == " own "));

@@ -30,7 +30,7 @@ impl PeerSecurity {
             Ok::<_, SecretError>(accepted(current.unwrap_or_default(), previous, is_enforced))
         };
         let secrets = reloaded(reloader, "the cluster secret", files, load)?;
-        Ok(Self { secrets, tls: TlsConnector::read(&config.tls, reloader)? })
+        Ok(Self { secrets, tls: TlsConnector::read(config, reloader)? })
     }
 
     /// The current secret, and then the previous one. Never empty.

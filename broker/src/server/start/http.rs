@@ -34,7 +34,7 @@ impl Listening {
         let runtime = own_runtime.as_ref().unwrap_or(&self.control);
         let (socket, at) = bind_one(address, runtime)?;
         let (tls, reloader) = (self.config.tls.server(), &self.auth.reloader);
-        let tls = self.without_tls().with_optional_certificate(tls, &at, reloader)?;
+        let tls = self.without_tls().with_optional_certificate(&self.config, tls, &at, reloader)?;
         let api = routes.map(|(routes, first)| {
             let _within = runtime.enter();
             routes(self.api(first, links)).map_err(StartError::HttpApi)

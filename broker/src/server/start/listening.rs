@@ -128,7 +128,7 @@ impl Listening {
             contexts.push(ListenerContext {
                 name: listener_name(place).into(),
                 protocol: listener.protocol,
-                tls: self.without_tls().with(tls, at, &self.auth.reloader)?,
+                tls: self.without_tls().with(&self.config, tls, at, &self.auth.reloader)?,
                 logins: LoginPolicy::new(&self.config, self.config.logins(listener), at.ip()),
                 clients: Arc::clone(&self.clients),
                 brokers: Arc::clone(&self.brokers),

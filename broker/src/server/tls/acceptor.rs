@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use thalweg_auth::Reloader;
 use thalweg_tls::{
-    Cause, ClientCertificates, FIRST_BYTE, HandshakeError, REFUSAL, Stream, server_config,
+    Cause, ClientCertificates, ClientVerifier, FIRST_BYTE, HandshakeError, REFUSAL, ServerConfig,
+    Stream, server_config,
 };
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::channel::{Channel, ServerKeys, Session};
-use super::files::{Reloaded, TlsError, read_identity, read_verifier, reloaded, wall_time};
+use super::channel::{Channel, Session};
+use super::files::{Reloaded, TlsError, read_verifier, reloaded, wall_time};
+use super::vetting::{Vetted, Vetting};
 use crate::base::Clock;
-use crate::config::{CertificateName, ServerTls, TlsMode};
+use crate::config::{BrokerConfig, CertificateName, ServerTls, TlsMode};
 use crate::metrics::{SecurityMetrics, TlsFailure, UnderWay};
 use crate::server::closed::Closed;
 
@@ -25,9 +27,30 @@ pub(in crate::server) struct TlsAcceptor {
     mode: TlsMode,
     principal: CertificateName,
     /// `None` if TLS is off.
-    keys: Option<Reloaded<ServerKeys>>,
+    keys: Option<ServerKeys>,
     clock: Arc<dyn Clock>,
     metrics: Arc<SecurityMetrics>,
+}
+
+/// The key files of one port. The two parts are reloaded separately, so that a refused certificate delays no revocation.
+#[derive(Clone, Debug)]
+struct ServerKeys {
+    certificate: Reloaded<Vetted>,
+    verifier: Reloaded<Option<ClientVerifier>>,
+    demands_certificate: bool,
+}
+
+impl ServerKeys {
+    fn current_config(&mut self) -> Arc<ServerConfig> {
+        let certificate = Arc::clone(&self.certificate.borrow());
+        let verifier = Arc::clone(&self.verifier.borrow_and_update());
+        let clients = match &*verifier {
+            Some(verifier) if self.demands_certificate => ClientCertificates::Required(verifier),
+            Some(verifier) => ClientCertificates::Optional(verifier),
+            None => ClientCertificates::Ignored,
+        };
+        server_config(&certificate.identity, clients).expect("the certificate was vetted")
+    }
 }
 
 impl TlsAcceptor {
@@ -39,15 +62,31 @@ impl TlsAcceptor {
     /// Reads the key files for the port at `address`, and again whenever they change.
     pub(in crate::server) fn with(
         &self,
+        config: &BrokerConfig,
         tls: Option<ServerTls>,
         address: &dyn std::fmt::Display,
         reloader: &Reloader,
     ) -> Result<Self, TlsError> {
         let Some(tls) = tls else { return Ok(self.clone()) };
-        let (mode, principal, files) = (tls.mode, tls.principal, tls.files());
+        let (mode, principal) = (tls.mode, tls.principal);
+        assert!(
+            mode != TlsMode::Mutual || tls.client_cas.is_some(),
+            "the settings were checked for the CAs of clients"
+        );
+        let (vetting, cert_file) =
+            (Vetting::of_port(config, &tls.keys), tls.keys.cert_file.clone());
         let (clock, metrics) = (Arc::clone(&self.clock), Arc::clone(&self.metrics));
-        let load = move || read_keys(&tls, &*clock, &metrics);
-        let keys = reloaded(Some(reloader), &format!("the key files of {address}"), files, load)?;
+        let load = move |in_use: Option<&Vetted>| {
+            let vetted = vetting.load(in_use, wall_time(&*clock))?;
+            metrics.certificate_expires(&cert_file, vetted.identity.expires().into());
+            Ok::<_, TlsError>(vetted)
+        };
+        let subject = format!("the key files of {address}");
+        let certificate = reloader.watch_comparing(&subject, tls.keys.files(), load)?;
+        let (subject, files) = (format!("the CAs of the clients of {address}"), tls.client_files());
+        let verifier = reloaded(Some(reloader), &subject, files, move || read_verifier(&tls))?;
+        let keys =
+            ServerKeys { certificate, verifier, demands_certificate: mode == TlsMode::Mutual };
         Ok(Self { mode, principal, keys: Some(keys), ..self.clone() })
     }
 
@@ -55,13 +94,14 @@ impl TlsAcceptor {
     /// request.
     pub(in crate::server) fn with_optional_certificate(
         &self,
+        config: &BrokerConfig,
         tls: Option<ServerTls>,
         address: &dyn std::fmt::Display,
         reloader: &Reloader,
     ) -> Result<Self, TlsError> {
         let mode = tls.as_ref().map_or(TlsMode::Off, |tls| tls.mode);
         let tls = tls.map(|tls| ServerTls { mode: TlsMode::Required, ..tls });
-        Ok(Self { mode, ..self.with(tls, address, reloader)? })
+        Ok(Self { mode, ..self.with(config, tls, address, reloader)? })
     }
 
     pub(in crate::server) const fn mode(&self) -> TlsMode {
@@ -85,12 +125,12 @@ impl TlsAcceptor {
             stream.linger().await;
             return Err(self.refuse(TlsFailure::TlsClient, UNEXPECTED_TLS.to_owned()));
         };
-        let config = Arc::clone(&keys.borrow_and_update().config);
+        let config = keys.current_config();
         let stream = Stream::accept(socket, config).await;
         let stream = stream.map_err(|error| self.explain(&error.into()))?;
         let session = Session {
             chain: stream.peer_certificates(),
-            keys,
+            verifier: keys.verifier,
             clock: Arc::clone(&self.clock),
             _counted: UnderWay::new(&self.metrics.tls_connections),
         };
@@ -123,28 +163,4 @@ impl TlsAcceptor {
         self.metrics.tls_failed(failure);
         Closed::Tls(reason)
     }
-}
-
-fn read_keys(
-    tls: &ServerTls,
-    clock: &dyn Clock,
-    metrics: &SecurityMetrics,
-) -> Result<ServerKeys, TlsError> {
-    let (identity, verifier) = (read_identity(&tls.keys)?, read_verifier(tls)?);
-    identity.check_dates(wall_time(clock)).map_err(TlsError::of_identity)?;
-    let clients = match &verifier {
-        Some(verifier) if tls.mode == TlsMode::Mutual => ClientCertificates::Required(verifier),
-        Some(verifier) => ClientCertificates::Optional(verifier),
-        None => {
-            assert_ne!(
-                tls.mode,
-                TlsMode::Mutual,
-                "the settings were checked for the CAs of clients"
-            );
-            ClientCertificates::Ignored
-        }
-    };
-    let config = server_config(&identity, clients).map_err(TlsError::of_identity)?;
-    metrics.certificate_expires(&tls.keys.cert_file, identity.expires().into());
-    Ok(ServerKeys { config, verifier })
 }

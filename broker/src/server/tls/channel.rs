@@ -4,7 +4,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_tls::{Certificate, CertificateDer, ClientVerifier, HandshakeError, ServerConfig};
+use thalweg_tls::{Certificate, CertificateDer, ClientVerifier, HandshakeError};
 
 use super::files::{Reloaded, wall_time};
 use crate::base::Clock;
@@ -16,13 +16,6 @@ const RECHECK_MAX: Duration = Duration::from_mins(10);
 
 /// A certificate is valid to the end of its last second.
 const LAST_SECOND: Duration = Duration::from_secs(1);
-
-/// The current content of the key files of one port.
-#[derive(Debug)]
-pub(super) struct ServerKeys {
-    pub(super) config: Arc<ServerConfig>,
-    pub(super) verifier: Option<ClientVerifier>,
-}
 
 /// The protection of one accepted connection. The default is none.
 #[derive(Clone, Debug, Default)]
@@ -37,8 +30,8 @@ pub(in crate::server) struct Channel {
 pub(super) struct Session {
     /// The client's certificates, its own first; empty if it has sent none.
     pub(super) chain: Vec<CertificateDer<'static>>,
-    /// Has seen the keys of the handshake, and no later ones.
-    pub(super) keys: Reloaded<ServerKeys>,
+    /// Has seen the verifier of the handshake, and no later one.
+    pub(super) verifier: Reloaded<Option<ClientVerifier>>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) _counted: UnderWay,
 }
@@ -71,7 +64,7 @@ impl Channel {
 
 impl Session {
     async fn until_invalid(&self) -> HandshakeError {
-        let mut keys = self.keys.clone();
+        let mut verifiers = self.verifier.clone();
         let certificates = self.chain.iter().filter_map(|der| Certificate::parse(der));
         let ends: Vec<_> = certificates.map(|it| it.expires() + LAST_SECOND).collect();
         let mut checked = wall_time(&*self.clock) - LAST_SECOND;
@@ -80,12 +73,12 @@ impl Session {
             let ahead = ends.iter().filter(|end| **end > checked);
             let pauses = ahead.map(|end| end.duration_since(now).unwrap_or_default());
             tokio::select! {
-                Ok(()) = keys.changed() => {}
+                Ok(()) = verifiers.changed() => {}
                 () = tokio::time::sleep(pauses.fold(RECHECK_MAX, Duration::min)) => {}
             }
-            let current = Arc::clone(&keys.borrow_and_update());
+            let current = Arc::clone(&verifiers.borrow_and_update());
             checked = wall_time(&*self.clock);
-            if let Some(verifier) = &current.verifier
+            if let Some(verifier) = &*current
                 && let Err(error) = verifier.verify(&self.chain, checked)
             {
                 return error;

@@ -5,16 +5,23 @@ use std::sync::Arc;
 use thalweg_auth::Reloader;
 use thalweg_tls::{ClientConfig, Trust, client_config};
 
-use super::files::{Reloaded, TlsError, read_identity, read_trust, reloaded, wall_time};
+use super::files::{Reloaded, TlsError, read_trust, reloaded_comparing, wall_time};
+use super::vetting::{Vetted, Vetting};
 use crate::base::SystemClock;
-use crate::config::{KeyFiles, TlsConfig, TlsMode, TrustFile};
+use crate::config::{BrokerConfig, TlsMode, TrustFile};
 
 /// Has the current CAs of other brokers, and this broker's current certificate.
 #[derive(Clone, Debug)]
 pub(in crate::server) struct TlsConnector {
     mode: TlsMode,
+    loaded: Reloaded<Loaded>,
+}
+
+#[derive(Debug)]
+struct Loaded {
+    certificate: Vetted,
     /// Has the error if the system's CAs cannot be read. That does not fail the start: a single broker needs none.
-    configs: Reloaded<Result<Configs, TlsError>>,
+    configs: Result<Configs, TlsError>,
 }
 
 #[derive(Debug)]
@@ -26,15 +33,16 @@ struct Configs {
 impl TlsConnector {
     /// Returns `None` if TLS between brokers is off.
     pub(in crate::server) fn read(
-        config: &TlsConfig,
+        config: &BrokerConfig,
         reloader: Option<&Reloader>,
     ) -> Result<Option<Self>, TlsError> {
-        let Some(tls) = config.server() else { return Ok(None) };
-        let (mode, keys, cas) = (tls.mode, tls.keys, config.broker_cas());
+        let Some(tls) = config.tls.server() else { return Ok(None) };
+        let (mode, keys, cas) = (tls.mode, tls.keys, config.tls.broker_cas());
         let files = keys.files().into_iter().chain(cas.iter().flat_map(TrustFile::files)).collect();
-        let load = move || read_configs(&keys, cas.as_ref());
-        let configs = reloaded(reloader, "the key files for calls to other brokers", files, load)?;
-        Ok(Some(Self { mode, configs }))
+        let vetting = Vetting::of_calls(config, &keys);
+        let load = move |in_use: Option<&Loaded>| load(&vetting, cas.as_ref(), in_use);
+        let subject = "the key files for calls to other brokers";
+        Ok(Some(Self { mode, loaded: reloaded_comparing(reloader, subject, files, load)? }))
     }
 
     pub(in crate::server) const fn mode(&self) -> TlsMode {
@@ -45,7 +53,7 @@ impl TlsConnector {
         &self,
         with_certificate: bool,
     ) -> Result<Arc<ClientConfig>, TlsError> {
-        match &**self.configs.borrow() {
+        match &self.loaded.borrow().configs {
             Ok(configs) if with_certificate => Ok(Arc::clone(&configs.with_certificate)),
             Ok(configs) => Ok(Arc::clone(&configs.anonymous)),
             Err(error) => Err(error.clone()),
@@ -53,18 +61,21 @@ impl TlsConnector {
     }
 }
 
-fn read_configs(
-    keys: &KeyFiles,
+/// A change of the CAs alone is vetted, too: CAs that no longer verify this broker would hardly verify the others.
+fn load(
+    vetting: &Vetting,
     cas: Option<&TrustFile>,
-) -> Result<Result<Configs, TlsError>, TlsError> {
-    let identity = read_identity(keys)?;
+    in_use: Option<&Loaded>,
+) -> Result<Loaded, TlsError> {
     let trust = match cas {
         Some(cas) => Ok(read_trust("tls.ca_file", cas)?),
         None => Trust::system().map_err(|error| TlsError::of_trust("tls.ca_file is unset", error)),
     };
-    identity.check_dates(wall_time(&SystemClock::new())).map_err(TlsError::of_identity)?;
-    Ok(trust.map(|trust| Configs {
+    let now = wall_time(&SystemClock::new());
+    let certificate = vetting.load(in_use.map(|it| &it.certificate), now)?;
+    let configs = trust.map(|trust| Configs {
         anonymous: client_config(&trust, None),
-        with_certificate: client_config(&trust, Some(&identity)),
-    }))
+        with_certificate: client_config(&trust, Some(&certificate.identity)),
+    });
+    Ok(Loaded { certificate, configs })
 }

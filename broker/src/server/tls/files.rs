@@ -45,9 +45,19 @@ pub(in crate::server) fn reloaded<T: Send + Sync + 'static, E: Display>(
     files: Vec<PathBuf>,
     load: impl Fn() -> Result<T, E> + Send + Sync + 'static,
 ) -> Result<Reloaded<T>, E> {
+    reloaded_comparing(reloader, subject, files, move |_in_use| load())
+}
+
+/// Like [`reloaded`], but a reload gets the value in use.
+pub(super) fn reloaded_comparing<T: Send + Sync + 'static, E: Display>(
+    reloader: Option<&Reloader>,
+    subject: &str,
+    files: Vec<PathBuf>,
+    load: impl Fn(Option<&T>) -> Result<T, E> + Send + Sync + 'static,
+) -> Result<Reloaded<T>, E> {
     match reloader {
-        Some(reloader) if !files.is_empty() => reloader.watch(subject, files, load),
-        _ => Ok(watch::channel(Arc::new(load()?)).1),
+        Some(reloader) if !files.is_empty() => reloader.watch_comparing(subject, files, load),
+        _ => Ok(watch::channel(Arc::new(load(None)?)).1),
     }
 }
 

@@ -6,6 +6,7 @@ mod acceptor;
 mod channel;
 mod connector;
 mod files;
+mod vetting;
 
 pub(super) use acceptor::TlsAcceptor;
 pub(super) use channel::Channel;

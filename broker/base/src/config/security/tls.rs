@@ -123,11 +123,9 @@ pub struct ServerTls {
 }
 
 impl ServerTls {
-    pub fn files(&self) -> Vec<PathBuf> {
-        let mut files = self.keys.files();
-        files.extend(self.client_cas.iter().flat_map(TrustFile::files));
-        files.extend(self.crl_file.clone());
-        files
+    /// The files with which the certificates of clients are verified.
+    pub fn client_files(&self) -> Vec<PathBuf> {
+        self.client_cas.iter().flat_map(TrustFile::files).chain(self.crl_file.clone()).collect()
     }
 }
 

@@ -23,7 +23,7 @@ fn optional_tls() -> TlsConnector {
     std::fs::write(&ca, &authority.pem().certificate).unwrap();
     let mut tls = BrokerConfig::default().tls;
     (tls.mode, tls.cert_file, tls.ca_file) = (Some(TlsMode::Optional), Some(keys), Some(ca));
-    TlsConnector::read(&tls, None).unwrap().unwrap()
+    TlsConnector::read(&BrokerConfig { tls, ..BrokerConfig::default() }, None).unwrap().unwrap()
 }
 
 /// Closes each connection that begins TLS, and responds to the others as a broker with these features.
