@@ -10,6 +10,7 @@ mod caller;
 mod can_stop;
 mod encryption;
 mod guarded;
+mod permits;
 mod rendering;
 
 use std::fmt::Write;
@@ -41,7 +42,7 @@ pub(super) use crate::base::Readiness;
 use crate::config::TlsMode;
 use crate::metrics::{self, Metrics};
 
-/// A connection on which no byte moves for this time is closed.
+/// A connection on which no byte moves for this time is closed. It is also the time for the head of a request.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
 pub(super) struct Sources {

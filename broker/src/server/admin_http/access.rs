@@ -26,7 +26,7 @@ const LOGIN_MAX: Duration = Duration::from_secs(10);
 
 /// The rules of the HTTP port.
 pub(in crate::server) struct HttpAccess {
-    mode: AccessMode,
+    pub(super) mode: AccessMode,
     has_open_metrics: bool,
     pub(super) is_api_local: bool,
     policy: LoginPolicy,

@@ -1,6 +1,5 @@
-//! Passes requests to the routes of the HTTP API and the console, and limits their number.
+//! Passes requests to the routes of the HTTP API and the console, within the limits of `permits.rs`.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -17,14 +16,9 @@ use serde::Serialize;
 use super::access::HttpAccess;
 use super::caller::HttpCaller;
 use super::guarded::HttpPeer;
+use super::permits::Permits;
+use crate::config::AccessMode;
 use crate::metrics::{HttpMetrics, UnderWay};
-use crate::server::capacity::admission::{Admission, Refused};
-
-/// Requests at a time, with those whose responses are still streamed. Further requests get the status 503.
-const REQUESTS_MAX: usize = 256;
-
-/// The share of one address. Generous, because all callers behind a proxy have its address.
-const ADDRESS_REQUESTS_MAX: usize = 192;
 
 /// The routes that the program has supplied.
 pub(super) struct Api {
@@ -32,7 +26,7 @@ pub(super) struct Api {
     /// The paths that the broker serves itself.
     own_paths: [&'static str; 4],
     access: Arc<HttpAccess>,
-    admission: Arc<Admission>,
+    permits: Arc<Permits>,
     metrics: Arc<HttpMetrics>,
 }
 
@@ -43,25 +37,39 @@ impl Api {
         access: Arc<HttpAccess>,
         metrics: Arc<HttpMetrics>,
     ) -> Self {
-        // Local callers all have the same address.
-        let share = if access.is_api_local { REQUESTS_MAX } else { ADDRESS_REQUESTS_MAX };
-        let admission = Admission::new(REQUESTS_MAX, share);
-        Self { routes: any_service(routes), own_paths, access, admission, metrics }
+        let permits = Permits::new(access.is_api_local);
+        Self { routes: any_service(routes), own_paths, access, permits, metrics }
     }
 
     async fn respond(&self, peer: &HttpPeer, mut request: Request) -> Response {
         if self.access.services().is_none() {
             return unavailable("unavailable", "the broker is starting; /readyz says more");
         }
-        let address = peer.address.ip().to_canonical();
-        let permit = match self.admission.admit(address) {
-            Ok(permit) => permit,
-            Err(refused) => return overloaded(refused, address),
-        };
+        let ticket = self.permits.ticket(peer.address.ip().to_canonical());
+        // No login will follow.
+        if self.access.mode == AccessMode::Open
+            && let Err(reason) = ticket.admit(false)
+        {
+            return unavailable("overloaded", &reason);
+        }
         // A stream must neither be evicted nor keep health checks out, so it leaves the slots of connections.
-        let held = (permit, peer.vacate_slot(), UnderWay::new(&self.metrics.requests_in_flight));
-        request.extensions_mut().insert(HttpCaller::new(Arc::clone(&self.access), peer));
-        let response = peer.while_busy(Handler::call(self.routes.clone(), request, ())).await;
+        let (vacated, counted) =
+            (peer.vacate_slot(), UnderWay::new(&self.metrics.requests_in_flight));
+        let caller = HttpCaller::new(Arc::clone(&self.access), peer, Arc::clone(&ticket));
+        request.extensions_mut().insert(caller);
+        let handled = peer.while_busy(async {
+            tokio::select! {
+                biased;
+                response = Handler::call(self.routes.clone(), request, ()) => Ok((response, ticket.finish()?)),
+                reason = ticket.evicted() => Err(reason),
+            }
+        });
+        let (response, permit) = match handled.await {
+            Ok(handled) => handled,
+            Err(reason) => return unavailable("overloaded", &reason),
+        };
+        // Without a permit nothing else limits the connection, so it returns to the slots.
+        let held = (!permit.is_empty()).then_some((permit, vacated, counted));
         // The closure lives as long as the body. Unlike other adapters, this one keeps the body's length.
         response.map(|body| {
             Body::new(body.map_err(move |error| {
@@ -84,14 +92,6 @@ pub(super) async fn pass_to_api(
     let response = api.respond(&peer, request).await;
     api.metrics.responded(response.status().as_u16());
     response
-}
-
-fn overloaded(refused: Refused, address: IpAddr) -> Response {
-    let requests = match refused {
-        Refused::Total(count) => format!("{count} requests and streams"),
-        Refused::Address(count) => format!("{count} requests and streams from {address}"),
-    };
-    unavailable("overloaded", &format!("{requests} are in flight; try again"))
 }
 
 /// Has the form of the API's own errors.

@@ -11,6 +11,7 @@ use thalweg_protocol::access::{AclFilter, ScramHash, WILDCARD};
 
 use super::access::{Caller, HttpAccess, HttpRefusal};
 use super::guarded::HttpPeer;
+use super::permits::Ticket;
 use crate::auth::{Applicant, HttpCredentials, Principal};
 use crate::cluster::{Image, Subject};
 
@@ -19,6 +20,7 @@ use crate::cluster::{Image, Subject};
 pub struct HttpCaller {
     access: Arc<HttpAccess>,
     applicant: Applicant,
+    ticket: Arc<Ticket>,
 }
 
 /// A caller who has logged in.
@@ -30,8 +32,8 @@ pub struct HttpUser {
 }
 
 impl HttpCaller {
-    pub(super) fn new(access: Arc<HttpAccess>, peer: &HttpPeer) -> Self {
-        Self { applicant: access.applicant(peer), access }
+    pub(super) fn new(access: Arc<HttpAccess>, peer: &HttpPeer, ticket: Arc<Ticket>) -> Self {
+        Self { applicant: access.applicant(peer), access, ticket }
     }
 
     pub const fn address(&self) -> IpAddr {
@@ -42,7 +44,7 @@ impl HttpCaller {
         self.applicant.is_encrypted
     }
 
-    /// Checks the credentials. Returns `None` for a caller who is admitted without a login.
+    /// Checks the credentials, and takes the permit for the request. Returns `None` for a caller who is admitted without a login.
     pub async fn log_in(
         &self,
         authorization: Option<HttpCredentials>,
@@ -70,10 +72,13 @@ impl HttpCaller {
         if rights.is_restricted() {
             refuse_host_acls(&image, rights.identity().subject())?;
         }
+        let is_anonymous = *principal == Principal::Anonymous;
+        let admitted = self.ticket.admit(is_anonymous);
+        admitted.map_err(|reason| HttpRefusal::new(StatusCode::SERVICE_UNAVAILABLE, reason))?;
         let lacks_sha_512 =
             image.access().user(name).is_some_and(|it| it.credential(ScramHash::Sha512).is_none());
         let hash = if lacks_sha_512 { ScramHash::Sha256 } else { ScramHash::Sha512 };
-        Ok((*principal != Principal::Anonymous).then(|| HttpUser { name: name.to_owned(), hash }))
+        Ok((!is_anonymous).then(|| HttpUser { name: name.to_owned(), hash }))
     }
 }
 

@@ -68,6 +68,7 @@ impl Guarded {
             state: State::Opening(Box::pin(opening)),
             idle: Box::pin(tokio::time::sleep(self.idle_max)),
             idle_max: self.idle_max,
+            has_request_begun: false,
             peer: HttpPeer { address, slot, channel: Arc::default(), is_busy: Arc::default() },
             revoked: Box::pin(async move { own.evicted().await }),
         }
@@ -100,12 +101,14 @@ impl axum::serve::Listener for Guarded {
     }
 }
 
-/// A connection that fails when no byte moves for `idle_max`, when it is evicted, or when its client's certificate is no
-/// longer valid.
+/// A connection that fails when no byte moves for `idle_max`, when the head of a request takes longer than that, when it is
+/// evicted, or when its client's certificate is no longer valid.
 pub(super) struct Watched {
     state: State,
     idle: Pin<Box<Sleep>>,
     idle_max: Duration,
+    /// Set from the first byte of a request until its response begins.
+    has_request_begun: bool,
     peer: HttpPeer,
     revoked: BoxFuture<'static, ()>,
 }
@@ -147,7 +150,7 @@ impl Watched {
             if !self.peer.is_busy.load(Ordering::Relaxed) {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
-            self.idle.as_mut().reset(Instant::now() + self.idle_max);
+            self.postpone_deadline();
         }
     }
 
@@ -163,10 +166,8 @@ impl Watched {
         State::Open(stream)
     }
 
-    /// Postpones the deadline after a read or a write.
-    fn moved<T>(&mut self, result: T) -> Poll<T> {
+    fn postpone_deadline(&mut self) {
         self.idle.as_mut().reset(Instant::now() + self.idle_max);
-        Poll::Ready(result)
     }
 }
 
@@ -223,7 +224,12 @@ impl AsyncRead for Watched {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let result = ready!(self.transfer(task, |stream, task| stream.poll_read(task, buffer)));
-        self.moved(result)
+        // Only the first bytes count, or a head could grow for ever. A body has the deadline of its handler.
+        if !self.has_request_begun {
+            self.has_request_begun = true;
+            self.postpone_deadline();
+        }
+        Poll::Ready(result)
     }
 }
 
@@ -234,7 +240,9 @@ impl AsyncWrite for Watched {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let result = ready!(self.transfer(task, |stream, task| stream.poll_write(task, bytes)));
-        self.moved(result)
+        self.has_request_begun = false;
+        self.postpone_deadline();
+        Poll::Ready(result)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -150,6 +150,22 @@ async fn idle_connection_is_closed() {
     assert!(!answer.starts_with(b"HTTP/1.1 200"));
 }
 
+#[tokio::test]
+async fn head_that_keeps_growing_is_closed() {
+    let server = Server::start_within(Duration::from_millis(200)).await;
+    let growing = "GET /healthz HTTP/1.1\r\nX-Slow: ";
+    for earlier in ["", "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"] {
+        let mut slow = TcpStream::connect(server.address).await.unwrap();
+        slow.write_all(format!("{earlier}{growing}").as_bytes()).await.unwrap();
+        let closed = tokio::time::timeout(Duration::from_secs(20), async {
+            while slow.write_all(b"x").await.is_ok() {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        });
+        closed.await.expect("it is still open");
+    }
+}
+
 /// 64 connections that send a byte now and then must not keep out others.
 #[tokio::test]
 async fn slow_clients_keep_nobody_out() {

@@ -1,13 +1,13 @@
 //! The callers who get the HTTP API and the console, and those who do not.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use serde_json::json;
-use thalweg_harness::{Broker, until_blocking};
+use thalweg_harness::{Broker, DEADLINE, until_blocking};
 
 use super::http::Http;
-use crate::access::Secured;
+use crate::access::{ADMIN_PASSWORD, Secured};
 
 #[test]
 fn foreign_page_neither_reads_nor_changes() {
@@ -171,6 +171,33 @@ fn one_address_leaves_requests_to_others() {
     http.get("/v1/topics").failed(503, &["overloaded", "from 127.0.0.1"]);
     drop(stream);
     until_blocking("a closed stream frees its permit", || http.get("/v1/topics").status == 200);
+}
+
+#[test]
+fn callers_without_a_login_keep_no_user_out() {
+    let secured = Secured::start_with(
+        &["tls.mode=optional", "access.mode=enforce", "access.anonymous=true"].map(str::to_owned),
+    );
+    let (broker, http) = (&secured.broker, Http::of(&secured.broker));
+    // The server asks for the body once the handler waits for it.
+    let stall = |path: &str| {
+        let mut socket = TcpStream::connect(&broker.http).unwrap();
+        let head = format!(
+            "POST {path} HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"
+        );
+        socket.write_all(head.as_bytes()).unwrap();
+        socket.set_read_timeout(Some(DEADLINE)).unwrap();
+        socket.read_exact(&mut [0]).unwrap();
+        socket
+    };
+    let anonymous: Vec<_> = (0..192).map(|_| stall("/v1/topics")).collect();
+    http.get("/v1/topics").failed(503, &["overloaded", "without a login"]);
+    http.basic("admin", ADMIN_PASSWORD).get("/v1/topics").good();
+    drop(anonymous);
+
+    let _unfinished: Vec<_> = (0..300).map(|_| stall("/login")).collect();
+    http.basic("admin", ADMIN_PASSWORD).get("/v1/topics").good();
+    http.logged_in("admin", ADMIN_PASSWORD).get("/v1/topics").good();
 }
 
 /// Adds requests without their bodies to the one request that is in flight, up to `total`.
