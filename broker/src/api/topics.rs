@@ -246,6 +246,18 @@ impl Call for Delete {
         if self.topics.is_empty() {
             return Started::Ready(Ok(Deleted { topics: Vec::new() }));
         }
+        if !services.config.delete_topics {
+            let message = "this broker deletes no topics: its setting delete_topics (delete.topic.enable) is false";
+            let refuse = |topic| {
+                (
+                    DeletedTopic::named_by(topic),
+                    Err(Failure::new(ErrorCode::InvalidRequest, message)),
+                )
+            };
+            return Started::Ready(Ok(Deleted {
+                topics: self.topics.iter().map(refuse).collect(),
+            }));
+        }
         Started::pending(async move {
             let deadline = Instant::now() + context.timeout;
             let image = services.metadata.image();

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use thalweg_broker::StartError;
 use thalweg_broker::config::{AccessMode, BrokerConfig, Sources, TlsMode};
-use thalweg_client::{AccessChange, Client, ClientBuilder, Tls};
+use thalweg_client::{AccessChange, Client, ClientBuilder, NewTopic, Tls};
 use thalweg_harness::Log;
 use thalweg_tls::issuing::always;
 
@@ -127,4 +127,47 @@ async fn listeners_of_kafka_accept_only_their_logins() {
         let users = client.build().unwrap().admin().list_users().await;
         assert_eq!(users.is_ok(), is_served, "{listener} {has_password}: {users:?}");
     }
+}
+
+/// Kafka's settings for one plain listener, with the folder of `secured` and further `lines`.
+fn plain_kafka(secured: &Secured, lines: &str) -> BrokerConfig {
+    let folder = secured.path("").display().to_string();
+    let properties = format!(
+        "listeners=PLAINTEXT://127.0.0.1:0
+        log.dirs={folder}data
+        cluster_secret_file={folder}cluster.secret
+        storage.free_bytes_min=1MiB
+        http_address=off
+        {lines}"
+    );
+    BrokerConfig::load(&Sources::new().text("server.properties", properties)).unwrap()
+}
+
+#[tokio::test]
+async fn authorizer_for_everyone_opens_only_a_new_folder() {
+    let lines = "authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+        allow.everyone.if.no.acl.found=true";
+    // Earlier releases have enforced access with these lines.
+    for (first, is_open) in [("", true), ("access.mode=enforce", false)] {
+        let mut secured = Secured::new(TlsMode::Off, AccessMode::Open);
+        for (topic, more) in [("first", first), ("restarted", "")] {
+            secured.config = plain_kafka(&secured, &format!("{lines}\n{more}"));
+            secured.start().unwrap();
+            let admin = client_of(&secured, 0).build().unwrap().admin();
+            assert_eq!(admin.create_topic(NewTopic::new(topic)).await.is_ok(), is_open, "{topic}");
+            secured.stop();
+        }
+    }
+}
+
+#[tokio::test]
+async fn kafkas_setting_keeps_topics_from_being_deleted() {
+    let mut secured = Secured::new(TlsMode::Off, AccessMode::Open);
+    secured.config = plain_kafka(&secured, "delete.topic.enable=false");
+    secured.start().unwrap();
+    let admin = client_of(&secured, 0).build().unwrap().admin();
+    admin.create_topic(NewTopic::new("ledger")).await.unwrap();
+    let error = admin.delete_topic("ledger").await.unwrap_err().to_string();
+    assert!(error.contains("delete_topics"), "{error}");
+    admin.create_topic(NewTopic::new("ledger")).await.unwrap_err();
 }

@@ -115,6 +115,8 @@ settings! {
         /// Whether a Kafka client creates a topic by using it. Thalweg's own clients never do.
         /// `thalweg cluster set auto_create_topics=...` overrides it on all brokers at once.
         auto_create_topics: bool = true, Allowed::Form("true or false");
+        /// Whether clients can delete topics through this broker. Give all brokers the same value.
+        delete_topics: bool = true, Allowed::Form("true or false");
         /// Topics that each start creates if they are missing, each `NAME:PARTITIONS[:REPLICAS[:CLEANUP_POLICY]]`. Topics that
         /// exist stay as they are.
         create_topics: Vec<WantedTopic> = Vec::new(),
@@ -152,6 +154,8 @@ settings! {
         topic_defaults: TopicOverrides,
         /// Warnings about ignored settings, and about values that are probably mistakes. Logged at the start.
         warnings: Vec<String>,
+        /// Whether access is open although Kafka's settings have an authorizer. The start notes that in the data folder.
+        is_opened_as_in_kafka: bool,
         /// The name of the release that the broker reports to the cluster, if the program knows more than the version of
         /// this library, such as its commit.
         release: Option<String>,

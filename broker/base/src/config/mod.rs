@@ -1,7 +1,8 @@
 //! The settings of brokers and topics, and the source of each value.
 //!
 //! Owns the name, default, range and description of every setting, each in one place, and combines file, environment
-//! and command line. Opens only the configuration file. The caller passes the process's environment and arguments.
+//! and command line. Opens only the configuration file; `opened.rs` also looks whether the data folders are new. The
+//! caller passes the process's environment and arguments.
 //!
 //! Invariant: every [`BrokerConfig`] and [`TopicConfig`] contains only values within their ranges.
 
@@ -20,6 +21,7 @@ mod kafka;
 mod likely_seconds;
 mod listener;
 mod nearest;
+mod opened;
 mod overlay;
 mod protection;
 mod sample;
@@ -47,6 +49,7 @@ pub use http::{HttpApiMode, SchemaRegistryConfig};
 pub use kafka::{Machine, counterparts_table, is_named_properties};
 pub use likely_seconds::LikelySeconds;
 pub use listener::{Address, AddressError, Listener, Protocol, Voter};
+pub use opened::{METADATA_FOLDER, OPENED_FILE};
 pub use overlay::Sources;
 pub use security::{
     AccessConfig, AccessMode, AuditConfig, CertificateName, InlinePassword, KeyFiles,

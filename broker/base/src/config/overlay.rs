@@ -16,7 +16,7 @@ use super::listener::Address;
 use super::nearest::nearest;
 use super::setting::{Collected, Key, Raw, Refused, Section, SourceSetting};
 use super::topic::TOPIC_KEYS;
-use super::{budgets, file, validate};
+use super::{budgets, file, opened, validate};
 use crate::ByteSize;
 
 /// The prefix of environment variables with settings.
@@ -163,15 +163,15 @@ impl Sources {
 
     fn valid_settings(&self) -> BrokerConfig {
         let mut config = BrokerConfig::default();
-        for setting in self.collect().settings {
+        for setting in self.collect(true).settings {
             // `BrokerConfig::load` reports invalid values.
             drop(config.put(&setting.key, &setting.raw));
         }
         config
     }
 
-    /// Reads all sources.
-    fn collect(&self) -> Collected {
+    /// Reads all sources. `may_open` lets an authorizer of Kafka that allows everyone leave access open.
+    fn collect(&self, may_open: bool) -> Collected {
         let settings = self.defaults.iter().flat_map(option).collect();
         let mut collected = Collected { settings, ..Collected::default() };
         let mut kafkas = KafkaSettings::default();
@@ -186,14 +186,14 @@ impl Sources {
                 Err(error) => collected.errors.push(error),
             }
         }
+        let mut variables = self.environment.clone();
+        variables.retain(|(name, value)| !is_from_kubernetes(name, value));
         if self.has_kafka_variables {
-            let mut variables = self.environment.clone();
-            variables.retain(|(name, value)| !is_from_kubernetes(name, value));
             kafka::read_variables(&variables, &mut kafkas);
         } else {
-            collected.warnings.extend(kafka::unused_variables(&self.environment));
+            collected.warnings.extend(kafka::unused_variables(&variables));
         }
-        kafka::translate(kafkas, &own, &self.machine, &mut collected);
+        kafka::translate(kafkas, &own, &self.machine, may_open, &mut collected);
         collected.settings.append(&mut own);
         collected.warnings.extend(exposed_password(&collected.settings));
         collected
@@ -295,7 +295,12 @@ fn may_be_password(key: &str, value: &str) -> bool {
 impl BrokerConfig {
     /// Applies defaults, Kafka's settings, file, environment and command line, in this order. Returns all errors.
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
-        Self::build(sources.collect(), sources.memory_limit)
+        let mut collected = sources.collect(true);
+        if collected.is_opened_as_in_kafka && !opened::may_open(&sources.valid_settings().data_dirs)
+        {
+            collected = sources.collect(false);
+        }
+        Self::build(collected, sources.memory_limit)
     }
 
     /// Parses the text of a file. `path` is only used in messages.
@@ -305,8 +310,8 @@ impl BrokerConfig {
     }
 
     fn build(collected: Collected, memory_limit: Option<ByteSize>) -> Result<Self, ConfigErrors> {
-        let Collected { settings, warnings, mut errors } = collected;
-        let mut config = Self { warnings, ..Self::default() };
+        let Collected { settings, warnings, mut errors, is_opened_as_in_kafka } = collected;
+        let mut config = Self { warnings, is_opened_as_in_kafka, ..Self::default() };
         for setting in &settings {
             if let Err(refused) = config.put(&setting.key, &setting.raw) {
                 errors.push(explain(setting, refused));

@@ -235,6 +235,8 @@ pub(super) struct Collected {
     pub(super) settings: Vec<SourceSetting>,
     pub(super) warnings: Vec<String>,
     pub(super) errors: Vec<ConfigError>,
+    /// Whether access is open although Kafka's settings have an authorizer.
+    pub(super) is_opened_as_in_kafka: bool,
 }
 
 /// Declares a group of settings, each as a field with description, type, default and allowed values.

@@ -16,12 +16,11 @@ use crate::cluster::{
     Partition, Proposal, Refusal, VoterId, Voters, forget_vote, has_vote, plan_new_cluster,
     plan_recovery, take_over_entries,
 };
-use crate::config::BrokerConfig;
+use crate::config::{BrokerConfig, METADATA_FOLDER};
 use crate::server::peers::{PeerSecurity, SecretError, ask_others};
 use crate::server::tls::TlsError;
 use crate::transport::PeerError;
 
-pub(super) const METADATA_FOLDER: &str = "metadata";
 const FORGOTTEN_FOLDER: &str = "metadata.forgotten";
 
 /// The time for other brokers to respond.

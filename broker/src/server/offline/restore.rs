@@ -22,13 +22,12 @@ use thalweg_storage::{
     PartitionMetadata, RecoveryMark,
 };
 
-use super::recover::METADATA_FOLDER;
 use crate::base::{Clock, SystemClock, parallel_for_each};
 use crate::cluster::{
     Configs, ExportedAccess, FileMetadataLog, FileMetadataLogOptions, MetadataLogError, Refusal,
     RestoredCluster, RestoredTopic, plan_restoration,
 };
-use crate::config::BrokerConfig;
+use crate::config::{BrokerConfig, METADATA_FOLDER};
 use crate::coordinator::{CommittedOffset, Name, restored_shards};
 use crate::partition::Settings;
 

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::error::StartError;
 use super::listening::{Listening, RECOVERING};
 use super::marks::{add_marks, keep_marks};
-use super::security::check_mode;
+use super::security::{check_mode, note_opening};
 use super::sockets::endpoints;
 use super::supervision::{supervised, supervised_threads};
 use crate::cluster::{
@@ -23,6 +23,7 @@ use crate::cluster::{
     RegisteredDirectory, Registration, Rules, StartRole, copy_metadata, first_producer_id,
     has_vote, join_cluster, register_voter, start_role, take_part_in_elections,
 };
+use crate::config::METADATA_FOLDER;
 use crate::server::peers::{PeerLinks, metadata_version_of_all};
 
 /// The time to register with the broker's own metadata.
@@ -39,9 +40,6 @@ const METADATA_SNAPSHOT_BYTES: u64 = 8 * 1024 * 1024;
 
 /// The entries that a voter keeps for others that were away.
 const VOTER_ENTRIES_KEPT: u64 = 1_000;
-
-/// The folder of the metadata in the first log directory.
-const METADATA_FOLDER: &str = "metadata";
 
 #[derive(Clone, Debug)]
 pub(in crate::server) struct Membership {
@@ -91,6 +89,7 @@ impl Joining<'_> {
         log.count_misfits(self.listening.metrics.broker.metadata_misfits.clone());
         let image = log.image();
         check_mode(&self.listening.config, &image)?;
+        note_opening(self.fs.as_ref(), &folder, &self.listening.config)?;
         let broker = self.known_broker(&image);
         let found = Found {
             image: &image,

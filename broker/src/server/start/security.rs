@@ -6,9 +6,12 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use thalweg_storage::OpenDirError;
+use thalweg_storage::fs::FileSystem;
+
 use super::error::StartError;
 use crate::cluster::Image;
-use crate::config::{AccessMode, BrokerConfig, Password};
+use crate::config::{AccessMode, BrokerConfig, OPENED_FILE, Password};
 
 /// Refuses contradictions and warns of gaps. Programs that embed a broker may have made its settings without loading them.
 pub(super) fn check_settings(config: &BrokerConfig) -> Result<(), StartError> {
@@ -75,4 +78,22 @@ pub(super) fn check_mode(config: &BrokerConfig, image: &Image) -> Result<(), Sta
         return Err(StartError::AccessModeMissing);
     }
     Ok(())
+}
+
+/// Notes in the `folder` of the metadata that Kafka's settings have left it open from the beginning, so that they still do
+/// at the next start.
+pub(super) fn note_opening(
+    fs: &dyn FileSystem,
+    folder: &Path,
+    config: &BrokerConfig,
+) -> Result<(), OpenDirError> {
+    let file = folder.join(OPENED_FILE);
+    if !config.is_opened_as_in_kafka || fs.exists(&file) {
+        return Ok(());
+    }
+    fs.create(&file).and_then(|_| fs.sync_folder(folder)).map_err(|source| OpenDirError::Unusable {
+        dir: folder.to_owned(),
+        action: "note that access is open",
+        source,
+    })
 }

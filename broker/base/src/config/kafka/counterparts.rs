@@ -40,6 +40,7 @@ pub(super) const COUNTERPARTS: &[Counterpart] = &[
     ("num.partitions", "default_partitions", Same),
     ("default.replication.factor", "default_replication_factor", Same),
     ("auto.create.topics.enable", "auto_create_topics", Same),
+    ("delete.topic.enable", "delete_topics", Same),
     ("create.topics", "create_topics", Same),
     ("broker.session.timeout.ms", "broker_session_timeout_ms", Limit),
     ("replica.lag.time.max.ms", "replica_lag_ms_max", Limit),
@@ -98,16 +99,19 @@ pub(super) const PARTS: &[(&str, &str)] = &[
     ("listener.security.protocol.map", "listeners"),
     ("inter.broker.listener.name", "listeners"),
     ("controller.listener.names", "listeners"),
+    ("host.name", "listeners"),
+    ("port", "listeners"),
     ("advertised.host.name", "listeners"),
     ("advertised.port", "listeners"),
     ("controller.quorum.voters", "join"),
     ("controller.quorum.bootstrap.servers", "join"),
 ];
 
-/// Settings for which 0 is refused, each with the allowed values. Records would be deleted at once, or a list of the
-/// only allowed addresses would be lost.
+/// Settings for which 0 is refused, each with the allowed values. Records would be deleted at once, or clients that
+/// Kafka keeps out would be admitted.
 const NEVER_ZERO: &[(&str, &str)] = &[
     ("topic_defaults.retention.ms", "a whole number of 1 or more, or -1 for no limit"),
+    ("limits.connections_max", "1 or more: stop the broker to keep all clients out"),
     ("limits.connections_per_address_max", "1 or more: Thalweg cannot admit only some addresses"),
 ];
 

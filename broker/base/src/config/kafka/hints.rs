@@ -5,7 +5,6 @@ use super::security::{counterpart, is_about_security};
 
 /// The beginnings of frequent names without a counterpart. A similar name of Thalweg would mean something else.
 const WITHOUT_COUNTERPART: &[&str] = &[
-    "delete.topic.",
     "log.cleaner.",
     "log.flush.",
     "num.io.",

@@ -8,6 +8,7 @@ use crate::config::error::{ConfigError, Origin};
 use crate::config::listener::{Address, Listener, Protocol};
 
 const PLAINTEXT: &str = "PLAINTEXT";
+const DEFAULT_PORT: u16 = 9092;
 /// The older way to name the listener between brokers.
 const BY_PROTOCOL: &str = "security.inter.broker.protocol";
 const SECURE_PROTOCOLS: [&str; 3] = ["SSL", "SASL_PLAINTEXT", "SASL_SSL"];
@@ -64,22 +65,21 @@ pub(super) struct KafkaListeners {
 }
 
 impl KafkaListeners {
-    /// Takes the settings of listeners; `None` if there are none.
+    /// Takes the settings of listeners; `None` if there are none. `default_host` applies if they name only a port.
     pub(super) fn take(
         settings: &mut KafkaSettings,
         machine: &Machine,
+        default_host: &str,
     ) -> Result<Option<Self>, ConfigError> {
-        let advertising = settings.take("advertised.listeners").or_else(|| take_legacy(settings));
+        let advertising = settings.take("advertised.listeners");
+        let advertising = advertising.or_else(|| take_legacy(settings, default_host));
         let advertised = advertising.as_ref().map(parse).transpose()?.unwrap_or_default();
         let map = settings.take("listener.security.protocol.map");
-        let (source, bound) = match (settings.take("listeners"), &advertising) {
-            (Some(listeners), _) => parse(&listeners).map(|bound| (listeners, bound))?,
-            (None, Some(advertising)) => (advertising.clone(), implied(advertising, &advertised)),
-            (None, None) => match map.as_ref().filter(|map| secures_default_listener(map)) {
-                Some(map) => (map.clone(), default_listener()),
-                None => return Ok(None),
-            },
+        let opened = match settings.take("listeners") {
+            Some(listeners) => Some(parse(&listeners).map(|bound| (listeners, bound))?),
+            None => take_implied(settings, advertising.as_ref(), map.as_ref(), default_host)?,
         };
+        let Some((source, bound)) = opened else { return Ok(None) };
         let controllers: Vec<String> = match settings.take("controller.listener.names") {
             Some(names) => names.items().map(str::to_ascii_uppercase).collect(),
             None => vec!["CONTROLLER".to_owned()],
@@ -164,32 +164,69 @@ fn parse_one(item: &str) -> Option<(&str, Address)> {
     (!name.is_empty() && name.chars().all(is_part)).then_some((name, address))
 }
 
-/// The advertised address in the notation before Kafka 3, which many Compose files still have.
-fn take_legacy(settings: &mut KafkaSettings) -> Option<Property> {
-    let host = settings.take("advertised.host.name")?;
-    let port = settings.take("advertised.port").map_or_else(|| "9092".to_owned(), |it| it.value);
-    Some(Property { value: format!("{PLAINTEXT}://{}:{port}", host.value), ..host })
-}
-
-/// The listeners if only advertised ones are given. The images of Apache and Confluent open the advertised ports; Kafka
-/// itself opens its default.
-fn implied(advertising: &Property, advertised: &Named) -> Named {
-    let is_of_image = advertising.name == "advertised.listeners"
-        && matches!(&advertising.origin, Origin::Environment(it) if !it.starts_with(BITNAMI_PREFIX));
-    if is_of_image {
-        advertised.iter().map(|(name, it)| (name.clone(), Address::new("", it.port))).collect()
-    } else {
-        default_listener()
+/// The advertised address in the notation before Kafka 3, which many Compose files still have. A missing part is that of
+/// `host.name` or `port`.
+fn take_legacy(settings: &mut KafkaSettings, default_host: &str) -> Option<Property> {
+    let host = settings.take("advertised.host.name");
+    if host.is_none() && settings.get("listeners").is_some() {
+        return None;
     }
+    let port = settings.take("advertised.port");
+    let source = host.as_ref().or(port.as_ref())?;
+    let host = host.as_ref().or(settings.get("host.name")).map_or(default_host, |it| &it.value);
+    let port = port.as_ref().or(settings.get("port"));
+    let port = port.map_or_else(|| DEFAULT_PORT.to_string(), |it| it.value.clone());
+    Some(Property { value: format!("{PLAINTEXT}://{host}:{port}"), ..source.clone() })
 }
 
-fn default_listener() -> Named {
-    Named::from([(PLAINTEXT.to_owned(), Address::new("", 9092))])
+/// The listeners if `listeners` is not set, with the setting that causes them. The images of Apache and Confluent open the
+/// advertised ports; Kafka itself opens `host.name` and `port`.
+fn take_implied(
+    settings: &mut KafkaSettings,
+    advertising: Option<&Property>,
+    map: Option<&Property>,
+    default_host: &str,
+) -> Result<Option<(Property, Named)>, ConfigError> {
+    let of_image = advertising.filter(|it| {
+        it.name == "advertised.listeners"
+            && matches!(&it.origin, Origin::Environment(name) if !name.starts_with(BITNAMI_PREFIX))
+    });
+    let host = settings.take("host.name");
+    let port = if of_image.is_none() { settings.take("port") } else { None };
+    let number = match &port {
+        Some(port) => port.value.parse().map_err(|_| port.invalid(&port.value, "a port number"))?,
+        None => DEFAULT_PORT,
+    };
+    let for_network = advertising.filter(|it| it.name != "advertised.port");
+    let for_network = for_network.or(map.filter(|map| secures_default_listener(map)));
+    let for_port = advertising.or(port.as_ref().filter(|_| number != DEFAULT_PORT));
+    let (source, host) = match (&host, for_network, for_port) {
+        (Some(host), ..) => (host, host_of(host)?),
+        (None, Some(source), _) => (source, String::new()),
+        // A port alone does not bring a broker onto the network.
+        (None, None, Some(source)) => (source, default_host.to_owned()),
+        (None, None, None) => return Ok(None),
+    };
+    let mut bound = of_image.map(parse).transpose()?.unwrap_or_else(|| default_listener(number));
+    for address in bound.values_mut() {
+        address.host.clone_from(&host);
+    }
+    Ok(Some((source.clone(), bound)))
+}
+
+fn host_of(property: &Property) -> Result<String, ConfigError> {
+    let listener = format!("{PLAINTEXT}://{}:{DEFAULT_PORT}", property.value);
+    let host = parse_one(&listener).map(|(_, address)| address.host);
+    host.ok_or_else(|| property.invalid(&property.value, "a host name or an IP address"))
+}
+
+fn default_listener(port: u16) -> Named {
+    Named::from([(PLAINTEXT.to_owned(), Address::new("", port))])
 }
 
 /// Whether the map gives the listener that Kafka opens by default another protocol than its name says.
 fn secures_default_listener(map: &Property) -> bool {
-    let found = protocols(map, &default_listener(), Some(map), &[]);
+    let found = protocols(map, &default_listener(DEFAULT_PORT), Some(map), &[]);
     !found.is_ok_and(|found| found.values().all(|protocol| protocol == PLAINTEXT))
 }
 

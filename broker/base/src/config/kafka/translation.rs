@@ -13,29 +13,38 @@ use crate::config::error::ConfigError;
 use crate::config::listener::Listener;
 use crate::config::setting::{Collected, Raw, SourceSetting};
 
-/// Settings that keep records from being removed if they are `false`, each with what happens here.
-const SAFEGUARDS: &[(&str, &str)] = &[
-    ("delete.topic.enable", "clients can delete topics"),
-    ("log.cleaner.enable", "topics with cleanup.policy=compact are compacted"),
+const QUOTAS: &str = "clients have only the quotas of `thalweg quota`";
+
+/// Limits without a counterpart that keep no client out, each with the value that limits nothing, and with what happens here.
+const LOST_LIMITS: &[(&str, &str, &str)] = &[
+    ("client.quota.callback.class", "", QUOTAS),
+    ("log.cleaner.enable", "true", "topics with cleanup.policy=compact are compacted"),
+    ("max.connection.creation.rate", "2147483647", "the rate of new connections is not limited"),
+    ("max.connections.per.ip.overrides", "", "all addresses have the same limit of connections"),
+    ("quota.consumer.default", "9223372036854775807", QUOTAS),
+    ("quota.producer.default", "9223372036854775807", QUOTAS),
 ];
 
 /// Adds the counterparts of `given` to `collected`, except those that `own` sets under Thalweg's names.
+///
+/// `may_open` says whether an authorizer that allows everyone may leave access open.
 pub(in crate::config) fn translate(
     given: KafkaSettings,
     own: &[SourceSetting],
     machine: &Machine,
+    may_open: bool,
     collected: &mut Collected,
 ) {
     let mut translation = Translation { given, own, machine, collected };
-    if let Err(error) = translation.network() {
+    if let Err(error) = translation.network(may_open) {
         translation.collected.errors.push(error);
     }
     translation.counterparts();
     translation.make_room_for_requests();
     translation.check_folder();
     let Translation { given, collected, .. } = translation;
-    for (name, consequence) in SAFEGUARDS {
-        if let Some(it) = given.get(name).filter(|it| it.value.eq_ignore_ascii_case("false")) {
+    for (name, unlimited, consequence) in LOST_LIMITS {
+        if let Some(it) = given.get(name).filter(|it| !it.value.eq_ignore_ascii_case(unlimited)) {
             collected.warnings.push(format!("{}: despite {name}, {consequence}", it.origin));
         }
     }
@@ -124,10 +133,17 @@ impl Translation<'_> {
     }
 
     /// Translates listeners with their security, and the quorum to `join`.
-    fn network(&mut self) -> Result<(), ConfigError> {
+    fn network(&mut self, may_open: bool) -> Result<(), ConfigError> {
         check_roles(&mut self.given)?;
-        let mut listeners = KafkaListeners::take(&mut self.given, self.machine)?;
-        translate_security(&mut self.given, listeners.as_mut(), self.own, self.collected)?;
+        let default_host = self.default_host();
+        let mut listeners = KafkaListeners::take(&mut self.given, self.machine, default_host)?;
+        translate_security(
+            &mut self.given,
+            listeners.as_mut(),
+            self.own,
+            may_open,
+            self.collected,
+        )?;
         let quorum = Quorum::take(&mut self.given)?;
         if quorum.is_none() && !self.has_own("join") {
             self.collected.warnings.extend(check_zookeeper(&self.given)?);
@@ -142,6 +158,14 @@ impl Translation<'_> {
             self.collected.settings.push(source.sets("listeners", tables));
         }
         Ok(())
+    }
+
+    /// The host on which the broker listens if no setting names a host: this machine, or in a container all addresses.
+    fn default_host(&self) -> &'static str {
+        let default = self.collected.settings.iter().rfind(|it| it.key == "listeners");
+        let is_on_network =
+            default.and_then(|it| it.raw.text()).is_some_and(|it| it.starts_with("0.0.0.0:"));
+        if is_on_network { "" } else { "127.0.0.1" }
     }
 
     /// Sets `join`, unless this node is the only voter. Returns the controller listener if other brokers may need it.

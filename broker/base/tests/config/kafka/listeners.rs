@@ -34,6 +34,32 @@ fn missing_hosts_are_those_of_the_machine() {
 }
 
 #[test]
+fn old_host_name_and_port_apply_as_in_kafka() {
+    for (text, expected) in [
+        ("host.name=10.0.0.1", "10.0.0.1:9092"),
+        ("host.name=::1\nport=1", "[::1]:1"),
+        ("host.name=h\nport=1\nadvertised.host.name=a", "h:1?advertised=a:1"),
+        ("host.name=h\nport=1\nadvertised.port=2", "h:1?advertised=h:2"),
+        ("host.name=h\nport=1\nadvertised.listeners=PLAINTEXT://a:2", "h:1?advertised=a:2"),
+        ("host.name=h\nport=1\nlisteners=PLAINTEXT://b:2", "b:2"),
+        ("port=1\nadvertised.host.name=a", "0.0.0.0:1?advertised=a:1"),
+        ("port=1", "127.0.0.1:1"),
+        ("advertised.port=2", "127.0.0.1:9092?advertised=127.0.0.1:2"),
+    ] {
+        check(&file(text), expected);
+    }
+    let in_image = |pairs| {
+        container(pairs).default_for("--container", "listeners", "0.0.0.0:7?advertised=c:7")
+    };
+    check(&in_image(&[("KAFKA_PORT", "1")]), "0.0.0.0:1?advertised=machine:1");
+    check(&in_image(&[("KAFKA_PORT", "9092")]), "0.0.0.0:7?advertised=c:7");
+    let bound = [("KAFKA_HOST_NAME", "h"), ("KAFKA_ADVERTISED_LISTENERS", "PLAINTEXT://a:2")];
+    check(&container(&bound), "h:2?advertised=a:2");
+    is_refused(&file("port=high"), "port cannot be \"high\"");
+    is_refused(&file("host.name=a b"), "host.name cannot be");
+}
+
+#[test]
 fn order_depends_only_on_the_names() {
     let common = "listener.security.protocol.map=A:PLAINTEXT, b:PLAINTEXT,IN_SIDE:PLAINTEXT\n\
         inter.broker.listener.name=in_side\ncontroller.listener.names=VOTES\n";

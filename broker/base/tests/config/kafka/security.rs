@@ -163,6 +163,11 @@ fn restriction_without_counterpart_stops_the_start() {
         ("listener.name.extrenal.ssl.client.auth=required", "a listener that"),
         ("listener.name.external.sasl.enabled.mechanisms=GSSAPI", "no Kerberos"),
         ("sasl.oauthbearer.expected.audience=", "needs sasl.oauthbearer.expected.audience"),
+        ("ssl.trustmanager.algorithm=Spiffe", "names a Java class"),
+        ("max.connections=0", "1 or more"),
+        ("listener.name.local.max.connections=0", "keeps clients out"),
+        ("max.connections.per.ip.overrides=a:5, 10.0.0.7:0", "keeps an address out"),
+        ("opts=-Dcom.sun.net.ssl.checkRevocation=true", "tls.crl_file"),
         ("super.users=root", "User:NAME"),
         ("access.mod=enforce", "did you mean \"access.mode\""),
     ] {
@@ -189,6 +194,36 @@ fn demand_without_secured_listener_stops_the_start() {
     load(&file(
         "authorizer.class.name=\nssl.client.auth=none\nsecurity.inter.broker.protocol=PLAINTEXT",
     ));
+}
+
+#[test]
+fn authorizer_that_keeps_nobody_out_leaves_access_open() {
+    use AccessMode::{Enforce, Open};
+    let folder = tempfile::tempdir().unwrap();
+    let common = format!(
+        "log.dirs={}\nlisteners=PLAINTEXT://h:1\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer\n\
+         allow.everyone.if.no.acl.found=true\nssl.keystore.location=k\n",
+        folder.path().display()
+    );
+    let check = |lines: &str, mode, warning: &str| {
+        let config = load(&with_secret(&format!("{common}{lines}")));
+        assert_eq!(config.access.mode(), mode, "{lines}");
+        assert!(config.warnings.concat().contains(warning), "{lines}: {:?}", config.warnings);
+    };
+    check("super.users=User:admin", Open, "lets everybody");
+    check(
+        "allow.everyone.if.no.acl.found=false\nsuper.users=User:ANONYMOUS",
+        Open,
+        "lets everybody",
+    );
+    check("allow.everyone.if.no.acl.found=false", Enforce, "access is enforced");
+    check("listeners=PLAINTEXT://h:1,SSL://h:2", Enforce, "is denied");
+    check("access.admin_password_file=password", Enforce, "is denied");
+    load(&file(&common));
+
+    std::fs::write(folder.path().join("meta.properties"), "").unwrap();
+    check("", Enforce, "was not created open");
+    check("access.mode=open", Open, "lets everybody");
 }
 
 #[test]

@@ -170,10 +170,10 @@ fn own_settings_take_precedence() {
 
 #[test]
 fn ignored_settings_are_named_without_values() {
-    let text = "ssl.key.password=hunter2\nexample.jaas=Login required\n  hunter2=\"x\";\ndelete.topic.enable=false";
+    let text = "ssl.key.password=hunter2\nexample.jaas=Login required\n  hunter2=\"x\";\nlog.cleaner.enable=false";
     let expected = [
-        "server.properties:4: despite delete.topic.enable, clients can delete topics",
-        "ignored settings of Kafka: delete.topic.enable, example.jaas, server.properties:3, ssl.key.password",
+        "server.properties:4: despite log.cleaner.enable, topics with cleanup.policy=compact are compacted",
+        "ignored settings of Kafka: example.jaas, server.properties:3, log.cleaner.enable, ssl.key.password",
     ];
     assert_eq!(load(&file(text)).warnings, expected);
 }

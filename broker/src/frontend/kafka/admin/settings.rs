@@ -107,7 +107,7 @@ const BROKER_SETTINGS: &[BrokerSetting] = &[
     ("broker.rack", SettingType::Text, |it| it.rack.clone().unwrap_or_default()),
     ("broker.session.timeout.ms", SettingType::Int, |it| ms(it.broker_session_timeout_ms)),
     ("connections.max.idle.ms", SettingType::Long, |it| ms(it.limits.connection_idle_ms_max)),
-    ("delete.topic.enable", SettingType::Boolean, |_| true.to_string()),
+    ("delete.topic.enable", SettingType::Boolean, |it| it.delete_topics.to_string()),
     ("fetch.max.bytes", SettingType::Int, |it| it.limits.fetch_bytes_max.bytes().to_string()),
     ("group.consumer.session.timeout.ms", SettingType::Int, |it| {
         ms(it.groups.consumer_session_timeout_ms)

@@ -63,6 +63,7 @@ const UNSUPPORTED: &[(&str, &[&str], &str)] = &[
     ),
     ("ssl.keystore.certificate.chain", &[], INLINE),
     ("ssl.keystore.key", &[], INLINE),
+    ("ssl.trustmanager.algorithm", &["PKIX", "SunPKIX", "SunX509", "X509", "X.509"], CLASS),
     ("ssl.truststore.certificates", &[], INLINE),
     (
         "tls.client.auth",
@@ -108,17 +109,32 @@ pub(in crate::config::kafka) fn is_about_security(name: &str) -> bool {
 /// The errors for restrictions without a counterpart.
 pub(super) fn unsupported(settings: &KafkaSettings) -> impl Iterator<Item = ConfigError> {
     settings.iter().filter(|property| property.is_set()).filter_map(|property| {
-        if is(&property.name, "ssl.enabled.protocols")
-            && !property.items().any(|it| it == "TLSv1.2")
-        {
-            return Some(property.error(
-                "excludes TLSv1.2, which Thalweg always accepts: add it if that is acceptable",
-            ));
+        if let Some(advice) = unsupported_value(property) {
+            return Some(property.error(advice));
         }
         let (_, harmless, advice) =
             UNSUPPORTED.iter().find(|(name, ..)| is(&property.name, name))?;
         (!harmless.contains(&property.value.as_str())).then(|| property.error(advice))
     })
+}
+
+/// The advice for a setting that keeps clients out only with some of its values.
+fn unsupported_value(property: &Property) -> Option<&'static str> {
+    let name = property.name.as_str();
+    let is_zero = |number: &str| number.trim().parse::<u32>() == Ok(0);
+    let bans_address = |item: &str| item.rsplit(':').next().is_some_and(is_zero);
+    let is_limit = is(name, "max.connections") && name.starts_with("listener.name.");
+    if is(name, "ssl.enabled.protocols") && !property.items().any(|it| it == "TLSv1.2") {
+        Some("excludes TLSv1.2, which Thalweg always accepts: add it if that is acceptable")
+    } else if name == "max.connections.per.ip.overrides" && property.items().any(bans_address) {
+        Some(
+            "keeps an address out, which Thalweg cannot do: block it in a firewall, and remove its entry",
+        )
+    } else if is_limit && is_zero(&property.value) {
+        Some("keeps clients out, which Thalweg cannot do in this way: remove the listener instead")
+    } else {
+        None
+    }
 }
 
 /// The settings that ask for security.

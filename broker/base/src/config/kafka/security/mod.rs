@@ -5,6 +5,7 @@
 
 mod demands;
 mod lookup;
+mod opening;
 mod sasl;
 mod ssl;
 mod translation;

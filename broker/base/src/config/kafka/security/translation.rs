@@ -2,6 +2,7 @@
 
 use super::demands::{demands, unsupported};
 use super::lookup::Lookup;
+use super::opening::leave_open;
 use super::sasl::{mechanisms, translate_tokens};
 use super::ssl::{ClientAuth, translate_principal, translate_ssl};
 use crate::config::error::ConfigError;
@@ -15,6 +16,7 @@ pub(in crate::config::kafka) fn translate_security(
     given: &mut KafkaSettings,
     listeners: Option<&mut KafkaListeners>,
     own: &[SourceSetting],
+    may_open: bool,
     collected: &mut Collected,
 ) -> Result<(), ConfigError> {
     collected.errors.extend(unsupported(given));
@@ -22,7 +24,9 @@ pub(in crate::config::kafka) fn translate_security(
     let authorizer = lookup.get("authorizer.class.name");
     check_demands(&lookup, authorizer.is_some(), listeners.as_deref())?;
     let with_sasl = listeners.as_deref().filter(|it| it.all().any(|it| it.has_sasl));
-    let enforcing = authorizer.cloned().or_else(|| with_sasl.map(|it| it.source.clone()));
+    let is_open = authorizer.is_some() && leave_open(&mut lookup, listeners.as_deref(), may_open);
+    let enforcing =
+        authorizer.filter(|_| !is_open).cloned().or_else(|| with_sasl.map(|it| it.source.clone()));
     if let Some(source) = &enforcing {
         enforce(&mut lookup, source)?;
     }
@@ -33,6 +37,7 @@ pub(in crate::config::kafka) fn translate_security(
         }
     }
     warn_of_replaced_modes(&mut lookup);
+    check_revocation(&lookup)?;
     let used = lookup.used;
     for name in used {
         given.take(&name);
@@ -72,6 +77,17 @@ fn check_demands(
         }
     }
     Ok(())
+}
+
+/// Java checks revocations only if an option of its own says so, which the images take from `KAFKA_OPTS`.
+fn check_revocation(lookup: &Lookup<'_>) -> Result<(), ConfigError> {
+    let option = "com.sun.net.ssl.checkRevocation=true";
+    match lookup.given.get("opts").filter(|it| it.value.contains(option)) {
+        Some(options) if !lookup.has_own("tls.crl_file") => Err(options.error(
+            "keeps revoked certificates out, for which Thalweg needs the revocation lists in tls.crl_file",
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Thalweg has no logins without ACLs, so SASL alone enforces both.
