@@ -39,7 +39,7 @@ pub(crate) enum UserCommand {
     Block(Subject),
     /// Undo `block`
     Unblock(Subject),
-    /// Remove a user with its password, ACLs and quotas
+    /// Remove a user with its password, rights and quotas; a block and other denials stay
     Remove(RemoveArgs),
 }
 
@@ -165,7 +165,12 @@ async fn unblock(subject: Subject, console: &mut Console) -> Result<(), Failure>
 async fn remove(args: RemoveArgs, console: &mut Console) -> Result<(), Failure> {
     let (admin, name) = (args.subject.admin()?, &args.subject.name);
     if !args.yes {
-        confirm(console, &format!("user {name} with its password, ACLs and quotas"), "user", name)?;
+        confirm(
+            console,
+            &format!("user {name} with its password, rights and quotas"),
+            "user",
+            name,
+        )?;
     }
     let acls = noted(access::remove_user(&admin, name).await?, console);
     if !console.is_json() {

@@ -1,8 +1,8 @@
 //! Changes of users, ACLs and quotas. The broker that receives a request has authorized it, and has derived the keys.
 
 use thalweg_protocol::access::{
-    Acl, AclFilter, Quota, QuotaEntity, QuotaKey, QuotaValue, ScramCredential, ScramHash, Secret,
-    WILDCARD, check_user_name,
+    Acl, AclFilter, Permission, Quota, QuotaEntity, QuotaKey, QuotaValue, ScramCredential,
+    ScramHash, Secret, WILDCARD, check_user_name,
 };
 
 use super::plan::Plan;
@@ -50,8 +50,8 @@ variants! {
             user: String,
             hash: ScramHash,
         } = 4,
-        /// Removes the credentials, ACLs and quotas of a user, so that a later user of that name inherits nothing. Refused if
-        /// there are none.
+        /// Removes the credentials, the quotas and the allowing ACLs of a user, so that a later user of that name inherits no
+        /// right. Refused if there are none. Denials stay, because a certificate or a token can still have that name.
         RemoveUser {
             user: String,
         } = 5,
@@ -220,7 +220,9 @@ fn remove_user(access: &Access, user: &str, removable: usize) -> Result<Vec<Reco
     }
     // `*` is no user, and its ACLs are those for everybody.
     if user != WILDCARD {
-        records.extend(remove_acls(access, &AclFilter::of_user(user), removable)?);
+        let allowing =
+            AclFilter { permission: Some(Permission::Allow), ..AclFilter::of_user(user) };
+        records.extend(remove_acls(access, &allowing, removable)?);
     }
     let quotas = access.quotas().of_user(user);
     records.extend(quotas.filter_map(|(entity, key)| store_quota(access, entity, *key, None)));

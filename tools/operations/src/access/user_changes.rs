@@ -2,13 +2,13 @@
 //! that it concerns.
 
 use thalweg_client::access::{
-    ADMIN, ANONYMOUS, Acl, AclFilter, TOKEN_GROUP_PREFIX, check_user_name,
+    ADMIN, ANONYMOUS, Acl, AclFilter, Permission, TOKEN_GROUP_PREFIX, check_user_name,
 };
-use thalweg_client::{AccessChange, Admin};
+use thalweg_client::{AccessChange, Admin, ErrorCode};
 
 use super::alter::{additions, alter, removals};
 use super::names::token_group;
-use super::roles::{Roles, blocking, is_own_prefix};
+use super::roles::{Roles, blocking, is_blocked, is_own_prefix};
 use crate::wording::NO_ROLE;
 use crate::{Failure, FailureKind, Warned};
 
@@ -39,7 +39,9 @@ pub async fn add_user(admin: &Admin, user: &str, password: &str, roles: &Roles) 
     check_overlap(admin, user, &acls).await?;
     let mut changes = additions(&acls);
     changes.insert(0, AccessChange::AddUser { user: user.to_owned(), password: password.into() });
+    let inherited = lasting_denials(user, &admin.list_acls(AclFilter::of_user(user)).await?);
     let mut added = alter(admin, changes, acls).await?;
+    added.warnings.extend(inherited);
     if added.result.is_empty() {
         added.warnings.push("no role was given; `thalweg user grant` adds roles".to_owned());
     }
@@ -148,9 +150,38 @@ pub async fn unblock(admin: &Admin, user: &str) -> Changed {
     alter(admin, removals(&acls), acls).await
 }
 
-/// Removes the user's password, ACLs and quotas.
+/// Removes the user's password, rights and quotas. Its denials stay, because a certificate or a token can still have its name.
 pub async fn remove_user(admin: &Admin, user: &str) -> Changed {
     check_changeable(user)?;
-    let acls = admin.list_acls(AclFilter::of_user(user)).await?;
-    alter(admin, vec![AccessChange::RemoveUser { user: user.to_owned() }], acls).await
+    let mut acls = admin.list_acls(AclFilter::of_user(user)).await?;
+    let lasting = lasting_denials(user, &acls);
+    acls.retain(|acl| acl.permission == Permission::Allow);
+    match (
+        alter(admin, vec![AccessChange::RemoveUser { user: user.to_owned() }], acls).await,
+        lasting,
+    ) {
+        (Ok(mut removed), lasting) => {
+            removed.warnings.extend(lasting);
+            Ok(removed)
+        }
+        (Err(failure), Some(lasting))
+            if failure.kind() == FailureKind::Refused(ErrorCode::UnknownUser) =>
+        {
+            Err(failure.map_text(|_| {
+                format!("user {user} has no password, right or quota to remove\n  hint: {lasting}")
+            }))
+        }
+        (Err(failure), _) => Err(failure),
+    }
+}
+
+/// The warning about the denials among the ACLs of a user, if there are any.
+fn lasting_denials(user: &str, has: &[Acl]) -> Option<String> {
+    if is_blocked(user, has) {
+        return Some(format!("user {user} stays blocked until `thalweg user unblock {user}`"));
+    }
+    let has_denials = has.iter().any(|acl| acl.permission == Permission::Deny);
+    has_denials.then(|| {
+        format!("the denials of user {user} stay in force; `thalweg acl list {user}` shows them")
+    })
 }

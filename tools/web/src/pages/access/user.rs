@@ -168,7 +168,7 @@ fn login_forms(viewer: &Viewer, user: &ListedUser) -> Markup {
         }
     };
     let deletion = html! {
-        p { "This deletes the user's password, ACLs and quotas. It cannot be undone." }
+        p { "This deletes the user's password, rights and quotas. It cannot be undone. A block and other denials stay." }
         (CommandLine::new("user remove", name).markup(viewer))
     };
     html! {
