@@ -32,13 +32,16 @@ pub(crate) trait Call: Sized + Send + 'static {
 pub(super) const NO_CLIENTS: &str =
     "a connection between brokers serves no clients; open one for data or control";
 
-/// The reason for which a request `C` may wait, besides its own work.
+/// The reason for which a request `C` may wait, besides its own work. The response of a request with such a reason shows a
+/// later state than the request has found, so it is sent only while the client's session lasts.
 pub(crate) enum Wait<C> {
     /// Nothing else.
     Ordinary,
     /// Its response depends on the newest records of these partitions. So it begins only when this broker knows that it still
     /// leads them.
     ForLeadership(fn(&C, &Services) -> Vec<TopicPartition>),
+    /// Records that are not written yet.
+    ForRecords,
     /// The other members of its group, beyond the time limit for requests.
     ForRebalance,
 }

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::attempt::Attempt;
 use super::read_replica::{Location, Routing, route};
-use super::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
+use super::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::{Fetched, ReadFrom, Reader};
 
 #[derive(Debug)]
@@ -48,6 +48,7 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
+    const WAIT: Wait<Self> = Wait::ForRecords;
 
     /// A client needs the right to read even if it claims to be a replica.
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {

@@ -45,6 +45,9 @@ pub(crate) trait Steps: Send {
     /// Whether the request may wait for a rebalance of its group, beyond the time limit for requests.
     fn awaits_rebalance(&self) -> bool;
 
+    /// Whether the response must be withheld once the client's session has ended.
+    fn ends_with_session(&self) -> bool;
+
     fn begin(&mut self, service: &Service, context: Context) -> Progress;
 
     /// Continues after [`Progress::Pending`] or [`Progress::Blocking`].
@@ -106,6 +109,10 @@ impl<T> Handling<T> {
 impl<C: Call, E: Encode<C::Response>> Steps for Typed<C, E> {
     fn awaits_rebalance(&self) -> bool {
         matches!(C::WAIT, Wait::ForRebalance)
+    }
+
+    fn ends_with_session(&self) -> bool {
+        !matches!(C::WAIT, Wait::Ordinary)
     }
 
     fn begin(&mut self, service: &Service, context: Context) -> Progress {

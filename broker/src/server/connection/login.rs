@@ -6,7 +6,7 @@
 //! ```text
 //! no session -> session: a mechanism succeeds; or, if a certificate or anonymous access suffices, any other request arrives
 //! session    -> session: a new token of the same user, between other requests
-//! any        -> closing: a login fails or is late; the password changes; a request arrives after the token has expired
+//! any        -> closing: a login fails or is late; the password changes; a request arrives or a wait ends after the token has expired
 //! ```
 //!
 //! A client that must log in has until then what it had before its handshake: a slot, a deadline and small frames.
@@ -164,6 +164,23 @@ impl Login {
         }
         self.close(closed);
         Ok(())
+    }
+
+    /// Begins closing if the session has ended, and returns whether the connection is closing.
+    pub(super) fn close_if_ended(&mut self, now: Monotonic) -> bool {
+        if !self.is_closing() {
+            let has_expired = self.session().is_some_and(|session| session.has_expired(now));
+            // A password may have changed since the last call of `watch`.
+            let ended = if has_expired {
+                Some(Closed::SessionEnded(EXPIRED))
+            } else {
+                self.end.as_mut().now_or_never()
+            };
+            if let Some(closed) = ended {
+                self.close(closed);
+            }
+        }
+        self.is_closing()
     }
 
     /// Whether no more requests may begin.

@@ -152,6 +152,12 @@ impl Connection {
     ) -> Result<(), Closed> {
         let now = self.end_handling(&request);
         let OpenRequest { kind, mut exchange, errors, mut timer, .. } = request;
+        if exchange.steps().ends_with_session()
+            && self.login.as_deref_mut().is_some_and(|login| login.close_if_ended(now))
+        {
+            // The client repeats the request on a new connection, if it can still log in.
+            return Ok(());
+        }
         timer.enter(Phase::Sending, now);
         let response =
             exchange.steps().encode(&mut |bytes| self.throttling.responding(kind, bytes));

@@ -7,6 +7,7 @@ use thalweg_harness::{Log, TokenSigner, until_async};
 use thalweg_protocol::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ScramHash};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::create_topics::{CreatableTopic, CreateTopicsRequest};
+use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use thalweg_protocol::kafka::metadata::MetadataRequest;
 use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
@@ -21,17 +22,22 @@ fn lasting(signer: &TokenSigner, user: &str) -> Login {
     ClientLogin::bearer(&token(signer, user, Duration::from_hours(1)))
 }
 
-/// A connection whose token has expired. On a slow machine a token may expire before its login.
+/// A connection whose token has expired.
 async fn expired(broker: &Secured, signer: &TokenSigner) -> Wire {
+    let (wire, lifetime_ms) = expiring(broker, signer).await;
+    tokio::time::sleep(Duration::from_millis(lifetime_ms + 1)).await;
+    wire
+}
+
+/// A connection with the short lifetime of its session in milliseconds. On a slow machine a token may expire before its login.
+async fn expiring(broker: &Secured, signer: &TokenSigner) -> (Wire, u64) {
     let mut lifetime = Duration::from_millis(200);
     loop {
         let mut wire = Wire::plain(broker).await;
         let login = ClientLogin::bearer(&token(signer, "alice", lifetime));
         let response = wire.log_in(login).await.unwrap();
         if response.error_code == ErrorCode::NONE {
-            let lifetime_ms = u64::try_from(response.session_lifetime_ms).unwrap();
-            tokio::time::sleep(Duration::from_millis(lifetime_ms + 1)).await;
-            return wire;
+            return (wire, u64::try_from(response.session_lifetime_ms).unwrap());
         }
         lifetime *= 2;
     }
@@ -58,6 +64,29 @@ async fn expired_session_serves_only_a_new_login() {
     assert!(!wire.is_served().await, "a renewal that has only begun");
     let mut wire = expired(&broker, &signer).await;
     assert!(wire.logs_in(lasting(&signer, "alice")).await && wire.is_served().await);
+}
+
+#[tokio::test]
+async fn expired_token_ends_a_waiting_fetch() {
+    let (broker, signer) = with_issuer(AccessMode::Report);
+    let topic = CreatableTopic {
+        name: "a".into(),
+        num_partitions: 1,
+        replication_factor: 1,
+        ..Default::default()
+    };
+    let mut admin = Wire::plain(&broker).await;
+    assert!(admin.logs_in(admin_login()).await);
+    admin
+        .call(4, &CreateTopicsRequest { topics: vec![topic], ..Default::default() })
+        .await
+        .unwrap();
+    let (mut wire, lifetime_ms) = expiring(&broker, &signer).await;
+    let max_wait_ms = i32::try_from(lifetime_ms).unwrap() + 100;
+    let partitions = vec![FetchPartition { partition_max_bytes: 1_000, ..Default::default() }];
+    let topics = vec![FetchTopic { topic: "a".into(), partitions, ..Default::default() }];
+    wire.send(4, &FetchRequest { max_wait_ms, min_bytes: 1, topics, ..Default::default() }).await;
+    assert_eq!(wire.frame().await, None);
 }
 
 #[tokio::test]
