@@ -263,6 +263,16 @@ impl Admin {
             (broker.id, self.router.pool().call_within(&address, request, timeout).await)
         };
         let is_asked = |it: &BrokerEndpoint| self.any().includes(&address(&it.host, it.port));
-        Ok(join_all(brokers.into_iter().filter(is_asked).map(ask)).await)
+        let answers = join_all(brokers.into_iter().filter(is_asked).map(ask)).await;
+        // Callers take a broker with an error for silent, which would hide a missing right.
+        for (_, answer) in &answers {
+            if let Err(CallError::Refused { api, error, .. }) = answer
+                && error.code == ErrorCode::NotAuthorized
+            {
+                let (operation, message) = (api.replace('_', " "), error.message.clone());
+                return Err(AdminError::Refused { operation, code: error.code, message });
+            }
+        }
+        Ok(answers)
     }
 }
