@@ -12,6 +12,22 @@ pub(crate) fn split(text: &str) -> Option<(String, &'static str)> {
     Some((cause.replace(&format!(" ({})", ErrorCode::AuthenticationFailed), ""), option(*problem)))
 }
 
+/// The text with a remedy for a caller of the HTTP API or the console instead of the library's remedy.
+pub(crate) fn for_http(text: String) -> String {
+    let Some(&problem) =
+        SecurityProblem::ALL.iter().find(|problem| text.contains(problem.remedy()))
+    else {
+        return text;
+    };
+    let remedy = match problem {
+        SecurityProblem::LoginRequired => "log in with a password or a token",
+        SecurityProblem::PasswordRefused => "log in again with the current password",
+        // The other problems concern the options of `thalweg console`.
+        problem => option(problem),
+    };
+    text.replace(problem.remedy(), remedy)
+}
+
 const fn option(problem: SecurityProblem) -> &'static str {
     match problem {
         SecurityProblem::TlsRequired => {
@@ -64,6 +80,8 @@ mod tests {
             let (cause, hint) = split(&text).unwrap();
             assert_eq!(cause, "send: the cause");
             assert!(!hint.contains("::"), "{hint}");
+            let over_http = crate::wording::for_http(text);
+            assert!(over_http.contains("the cause") && !over_http.contains("::"), "{over_http}");
         }
     }
 }

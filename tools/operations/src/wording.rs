@@ -4,6 +4,8 @@
 //! because a name in a message may look like an option. Hints that name a whole command stay on the console's pages, and become
 //! requests in the errors of the API.
 
+use crate::remedy;
+
 pub(crate) const UNREACHABLE: &str =
     "is a broker running there? `thalweg serve` starts one; --broker HOST:PORT names another";
 pub(crate) const FROM_BEGINNING: &str =
@@ -50,7 +52,7 @@ pub fn for_http(message: String) -> String {
     HTTP_FORMS
         .iter()
         .chain(&INPUT_FORMS)
-        .fold(message, |message, (phrase, form)| message.replace(phrase, form))
+        .fold(remedy::for_http(message), |message, (phrase, form)| message.replace(phrase, form))
 }
 
 /// The message with requests of the API instead of commands. A command stays if the API cannot do the same.

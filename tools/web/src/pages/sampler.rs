@@ -13,6 +13,7 @@ use thalweg_operations::clock::{Started, wall_clock};
 use thalweg_operations::cluster::{self, Trouble};
 use thalweg_operations::monitor::poll::{self, Scope};
 use thalweg_operations::monitor::{Figures, Metric, Monitor, Series, Timeline};
+use thalweg_operations::wording::for_http;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
@@ -134,7 +135,7 @@ impl Sampler {
             RUNNING.fetch_add(1, Ordering::Relaxed);
             let ended = stopping.run_until_cancelled(Box::pin(worker.run())).await;
             RUNNING.fetch_sub(1, Ordering::Relaxed);
-            let silence = ended.and_then(Result::err).map(|error| error.to_string());
+            let silence = ended.and_then(Result::err).map(|error| for_http(error.to_string()));
             let requests = std::mem::take(&mut *sampler.state()).requests;
             sampler.state().requests = requests;
             let last = Snapshot { silence, requests, ..Snapshot::default() };
@@ -202,7 +203,7 @@ impl Worker {
         if self.refusal.is_none() {
             match poll::round(&self.admin, Scope::Cluster, self.started, ROUND_MAX).await {
                 Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => {
-                    self.refusal = Some((clock::now(), Failure::from(error).into_text()));
+                    self.refusal = Some((clock::now(), for_http(Failure::from(error).into_text())));
                     self.monitor.forget_brokers();
                 }
                 result => return result.map(|it| self.monitor.apply(it)),

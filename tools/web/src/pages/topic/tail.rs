@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{Client, ConsumeError, ConsumedRecord};
 use thalweg_operations::read::{self, End, Gap, ReadRequest, Reader, Start};
-use thalweg_operations::{Failure, values};
+use thalweg_operations::{Failure, values, wording};
 use tokio::time::{sleep_until, timeout, timeout_at};
 
 use super::update::{SILENCE_MAX, State, Update, left_out, respond};
@@ -101,7 +101,8 @@ impl Tail {
         while let Some(record) = next.take() {
             let record = match record {
                 Err(error @ ConsumeError::Unreachable { .. }) => {
-                    let status = ui::notice(Tone::Warn, &ui::prose(&error.to_string()));
+                    let status =
+                        ui::notice(Tone::Warn, &ui::prose(&wording::for_http(error.to_string())));
                     let rows = rows(&self.table, kept.make_contiguous()).await;
                     return Ok(Update { state: State::Live, status, rows });
                 }
