@@ -17,7 +17,7 @@ mod rights;
 mod status;
 mod text;
 
-pub use audit::{Audit, AuditCapture, AuditEvent, AuditOutcome};
+pub use audit::{Audit, AuditCapture, AuditEvent, AuditOutcome, Counting};
 pub use auth::{Auth, AuthError};
 pub use identity::{Identity, Principal};
 pub use login::{

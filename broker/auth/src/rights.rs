@@ -6,6 +6,8 @@
 //! | `report` | is audited and carried out | is complete |
 //! | `enforce` | is audited and refused | omits forbidden entries |
 //!
+//! [`decide`] is the one decision, for requests and for `thalweg user can`.
+//!
 //! Holds no ACL. Each check reads the image that it is given, so a revocation applies to open connections, too.
 
 mod denied;
@@ -22,7 +24,7 @@ use thalweg_protocol::access::{ADMIN, Operation, ResourceKind};
 pub use self::denied::Denied;
 use self::denied::Remedy;
 pub use self::resource::Resource;
-use crate::audit::{Audit, AuditEvent, AuditOutcome};
+use crate::audit::{Audit, AuditEvent, AuditOutcome, Counting};
 use crate::identity::{Identity, Principal};
 
 /// The settings of a broker that decide about rights.
@@ -107,26 +109,10 @@ impl Rights {
         self.conclude(self.is_granted(image, operation, resource), request, operation, resource)
     }
 
-    /// Like [`require`](Self::require), but the same right on the cluster is enough, too.
-    pub fn require_there_or_on_cluster(
-        &self,
-        image: &Image,
-        request: &str,
-        operation: Operation,
-        resource: Resource<'_>,
-    ) -> Result<(), Denied> {
-        let is_granted = |resource| self.is_granted(image, operation, resource);
-        let is_granted = is_granted(Resource::Cluster) || is_granted(resource);
-        self.conclude(is_granted, request, operation, resource)
-    }
-
-    /// Checks the right to get a producer id: to write any topic, or `IdempotentWrite` on the cluster.
-    pub fn require_any_write(&self, image: &Image, request: &str) -> Result<(), Denied> {
-        let (subject, address) = (self.identity.subject(), self.identity.address);
-        let acls = image.access().acls();
-        let is_granted = self.is_granted(image, Operation::IdempotentWrite, Resource::Cluster)
-            || acls.allows_any(subject, address, Operation::Write, ResourceKind::Topic);
-        self.conclude(is_granted, request, Operation::IdempotentWrite, Resource::Cluster)
+    /// Whether an ACL denies the operation to the caller, for lists that another right would show completely.
+    pub fn denies(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
+        self.is_restricted()
+            && matches!(self.decision(image, operation, resource), Decision::Denied(_))
     }
 
     /// Checks an operation on users, ACLs or quotas. The check holds in every mode, and no anonymous caller passes it.
@@ -140,7 +126,7 @@ impl Rights {
         let resource = Resource::Cluster;
         let has_login = self.identity.principal != Principal::Anonymous;
         if has_login && (self.is_super_user || self.acls_allow(image, operation, resource)) {
-            return Ok(());
+            return self.conclude(true, request, operation, resource);
         }
         Err(self.deny(request, operation, resource))
     }
@@ -160,18 +146,24 @@ impl Rights {
     /// Audits that the keys of all passwords are sent, or the cause for which they are refused despite the right.
     pub fn audit_export(&self, request: &str, refusal: Option<&str>) {
         let outcome = if refusal.is_some() { AuditOutcome::Denied } else { AuditOutcome::Allowed };
-        let event =
-            AuditEvent { request, detail: refusal.unwrap_or_default(), ..AuditEvent::new(outcome) };
-        self.record_on(Operation::All, Resource::Cluster, event);
+        let (operation, resource) = (Operation::All.name(), &Resource::Cluster.label());
+        let detail = refusal.unwrap_or_default();
+        let event = AuditEvent { request, operation, resource, detail, ..AuditEvent::new(outcome) };
+        // A flood of other attempts must not hide a copy.
+        self.record(event, if refusal.is_some() { Counting::Equal } else { Counting::Never });
     }
 
-    /// Audits a change of users, ACLs or quotas that is stored. The text must not contain a secret.
-    pub fn audit_change(&self, request: &str, change: &str) {
-        self.record(AuditEvent {
-            request,
-            detail: change,
-            ..AuditEvent::new(AuditOutcome::Changed)
-        });
+    /// Whether the audit log records changes. If not, nothing need be looked up for it.
+    pub fn audits_changes(&self) -> bool {
+        self.authorizer.audits_changes
+    }
+
+    /// Audits an event with the caller's identity.
+    pub fn record(&self, event: AuditEvent<'_>, counting: Counting) {
+        let Identity { principal, address, client_id, .. } = &self.identity;
+        let (principal, address) = (&format!("User:{}", principal.name()), Some(*address));
+        let event = AuditEvent { principal, address, client_id, ..event };
+        self.authorizer.audit.record_counted(&event, counting);
     }
 
     fn bypasses_acls(&self) -> bool {
@@ -191,8 +183,17 @@ impl Rights {
     }
 
     fn acls_allow(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
+        self.decision(image, operation, resource).is_allowed()
+    }
+
+    fn decision<'a>(
+        &self,
+        image: &'a Image,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Decision<'a> {
         let (user, address) = (self.identity.subject(), Some(self.identity.address));
-        decide(image, user, address, operation, resource.kind(), resource.name()).is_allowed()
+        decide(image, user, address, operation, resource.kind(), resource.name())
     }
 
     fn conclude(
@@ -231,23 +232,18 @@ impl Rights {
         operation: Operation,
         resource: Resource<'_>,
     ) {
-        self.record_on(operation, resource, AuditEvent { request, ..AuditEvent::new(outcome) });
-    }
-
-    fn record_on(&self, operation: Operation, resource: Resource<'_>, event: AuditEvent<'_>) {
-        let resource = &format!("{}:{}", resource.kind(), resource.short_name());
-        self.record(AuditEvent { operation: operation.name(), resource, ..event });
-    }
-
-    /// Adds the caller to the event.
-    fn record(&self, event: AuditEvent<'_>) {
-        let Identity { principal, address, client_id, .. } = &self.identity;
-        let (principal, address) = (&format!("User:{}", principal.name()), Some(*address));
-        self.authorizer.audit.record(&AuditEvent { principal, address, client_id, ..event });
+        let (operation, resource) = (operation.name(), &resource.label());
+        let event = AuditEvent { request, operation, resource, ..AuditEvent::new(outcome) };
+        self.record(event, Counting::Equal);
     }
 }
 
-/// The decision for a user that is no super user.
+/// The decision for a user that is no super user. Two rights can also come from the ACLs of another resource:
+///
+/// | right | also comes from | unless |
+/// |---|---|---|
+/// | to create or delete a topic | the same right on the cluster | an ACL denies it on the topic |
+/// | `IdempotentWrite` on the cluster | the right to write any topic | |
 fn decide<'a>(
     image: &'a Image,
     user: Subject<'_>,
@@ -259,7 +255,18 @@ fn decide<'a>(
     if reads_internal(operation, kind, name) {
         return Decision::NoMatch;
     }
-    image.access().acls().decide(user, address, operation, kind, name)
+    let acls = image.access().acls();
+    let ask = |kind| acls.decide(user, address, operation, kind, name);
+    match (ask(kind), operation, kind) {
+        (Decision::NoMatch, Operation::Create | Operation::Delete, ResourceKind::Topic) => {
+            ask(ResourceKind::Cluster)
+        }
+        (decision, Operation::IdempotentWrite, ResourceKind::Cluster) if !decision.is_allowed() => {
+            let writing = acls.allowing_any(user, address, Operation::Write, ResourceKind::Topic);
+            writing.map_or(decision, Decision::Allowed)
+        }
+        (decision, ..) => decision,
+    }
 }
 
 /// The records of the internal topic describe all groups, so no right on topics covers them.

@@ -2,7 +2,7 @@
 
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId, ProducerPair};
 
-use super::transactions::ask_for_pair;
+use super::transactions::{AuditedStart, ask_for_pair};
 use super::{Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict};
 use crate::coordinator::TransactionRequest;
 
@@ -28,7 +28,7 @@ impl Call for Request {
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         match &self.transactional_id {
             Some(id) => guard.require(Operation::Write, Resource::TransactionalId(id))?,
-            None => guard.require_any_write()?,
+            None => guard.require(Operation::IdempotentWrite, Resource::Cluster)?,
         }
         Ok(Permit::whole())
     }
@@ -45,7 +45,8 @@ impl Call for Request {
             }
             let timeout_ms = self.transaction_timeout_ms;
             let init = move |fresh_id| TransactionRequest::Init { pair, timeout_ms, fresh_id };
-            let answer = ask_for_pair(services, id, &context, init);
+            let audited = AuditedStart::begin(&services, &context, &id);
+            let answer = audited.conclude(ask_for_pair(services, id, &context, init));
             return Started::pending(async move {
                 answer.await.map(|pair| Response { producer: pair.id, epoch: pair.epoch })
             });

@@ -6,6 +6,7 @@
 
 pub(crate) mod access;
 mod append_queue;
+mod audit;
 mod call;
 pub(crate) mod cluster;
 pub(crate) mod configs;

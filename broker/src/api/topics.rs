@@ -1,14 +1,17 @@
 //! Creates, deletes and alters topics: asks the controller, then waits until the change is in the image and, for new
 //! partitions, until their leaders serve them.
 
+mod audit;
+
 use std::iter::{from_fn, once};
 use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::native::AlterTopic;
-use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicPartition};
+use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicName, TopicPartition};
 use tokio::time::{Instant, timeout_at};
 
+use super::audit::{AuditedChanges, Effect};
 use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict, begin_checked,
@@ -76,7 +79,7 @@ impl Call for Create {
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Created> {
         Ok(Permit::each(
             &mut self.topics,
-            |topic| guard.require_on_topic_or_cluster(Operation::Create, &topic.name),
+            |topic| guard.require(Operation::Create, Resource::Topic(&topic.name)),
             |topic, failure| (topic.name.clone(), Err(failure)),
             |it| &mut it.topics,
         ))
@@ -104,10 +107,18 @@ async fn create(
         .collect();
     let no_space = no_space(&services);
     let validate_only = request.validate_only || no_space.is_some();
-    let results = create_once_formed(&services, request.topics, validate_only, deadline).await?;
+    let mut audited =
+        AuditedChanges::begin(&context, validate_only, request.topics.iter().map(audit::creation));
+    let results = audited
+        .check(create_once_formed(&services, request.topics, validate_only, deadline).await)?;
+    let defaults = services.defaults();
+    audited.conclude(
+        results.iter().map(|result| Effect::of(result, |it| audit::created(it, &defaults))),
+    );
     let mut topics = Vec::with_capacity(names.len());
     for ((name, likely_seconds), result) in names.into_iter().zip(likely_seconds).zip(results) {
-        let created = result.map_err(Failure::from);
+        let created =
+            result.map_err(|refusal| with_similar_topic(&services, &context, &name, refusal));
         let created = created.and_then(|topic| no_space.clone().map_or(Ok(topic), Err));
         if let Ok(topic) = &created
             && !validate_only
@@ -118,7 +129,25 @@ async fn create(
         }
         topics.push((name, created));
     }
-    Ok(Created { topics, defaults: services.defaults() })
+    Ok(Created { topics, defaults })
+}
+
+/// Adds the topic from which metrics would not distinguish the refused name, if the caller may describe that topic.
+fn with_similar_topic(
+    services: &Services,
+    context: &Context,
+    name: &str,
+    refusal: Refusal,
+) -> Failure {
+    let (mut failure, image) = (Failure::from(refusal), services.metadata.image());
+    if failure.code == ErrorCode::InvalidTopicName
+        && let Ok(name) = TopicName::new(name)
+        && let Some(other) = image.with_same_metric_name(&name)
+        && context.rights.allows(&image, Operation::Describe, Resource::Topic(other.as_str()))
+    {
+        failure.message = format!("{}; that topic is {other}", failure.message);
+    }
+    failure
 }
 
 /// The number of brokers from which a cluster can give a topic its default number of replicas.
@@ -224,18 +253,8 @@ impl Call for Delete {
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Deleted> {
         let view = guard.view();
         let check = |topic: &TopicSelector| match topic {
-            TopicSelector::Name { name } => {
-                guard.require_on_topic_or_cluster(Operation::Delete, name)
-            }
-            TopicSelector::Id { id } => match view.topic(*id) {
-                Some(topic) => {
-                    guard.require_on_topic_or_cluster(Operation::Delete, topic.name.as_str())
-                }
-                None if view.allows(Operation::Delete, Resource::Cluster) => {
-                    guard.require(Operation::Delete, Resource::Cluster)
-                }
-                None => view.require_by_id(Operation::Delete, *id),
-            },
+            TopicSelector::Name { name } => view.require(Operation::Delete, Resource::Topic(name)),
+            TopicSelector::Id { id } => view.require_by_id(Operation::Delete, *id),
         };
         let refused =
             |topic: &TopicSelector, failure| (DeletedTopic::named_by(topic), Err(failure));
@@ -263,7 +282,11 @@ impl Call for Delete {
             let image = services.metadata.image();
             let topics: Vec<_> = self.topics.iter().map(|topic| identify(&image, topic)).collect();
             let request = DeleteTopics { topics: self.topics };
-            let results = services.metadata.execute(request, context.timeout).await?;
+            let intents = topics.iter().map(|topic| audit::deletion(&image, &topic.name));
+            let mut audited = AuditedChanges::begin(&context, false, intents);
+            let results =
+                audited.check(services.metadata.execute(request, context.timeout).await)?;
+            audited.conclude(results.iter().map(|result| Effect::of(result, |_| Effect::Stored)));
             // Otherwise this broker could still acknowledge records after the response, and delete them.
             wait_until_applied(&services, deadline).await;
             let results = topics.into_iter().zip(results).map(|(mut topic, result)| {
@@ -356,7 +379,18 @@ async fn alter(
     let adds_partitions = request.topics.iter().any(|topic| topic.partitions.is_some());
     let no_space = no_space(&services).filter(|_| adds_partitions);
     let validate_only = request.validate_only || no_space.is_some();
-    let results = alter_in_parts(&services, request.topics, validate_only, deadline).await?;
+    let before = services.metadata.image();
+    let mut audited = AuditedChanges::begin(
+        &context,
+        validate_only,
+        request.topics.iter().map(audit::alteration),
+    );
+    // After an error the effects stay unknown, because earlier parts may be stored.
+    let results = alter_in_parts(&services, &request.topics, validate_only, deadline).await?;
+    let (after, defaults) = (services.metadata.image(), services.defaults());
+    audited.conclude(results.iter().zip(&request.topics).map(|(result, change)| {
+        Effect::of(result, |()| audit::altered(&before, &after, change, &defaults))
+    }));
     if let Some(failure) = no_space {
         let refused =
             |result: Result<_, Refusal>| Err(result.err().map_or(failure.clone(), Failure::from));
@@ -392,14 +426,14 @@ const ALTERED_TOPICS_MAX: usize = 1_000;
 /// Sends the changes to the controller, in their order. Each change that starts moves is a request of its own.
 async fn alter_in_parts(
     services: &Services,
-    changes: Vec<TopicChange>,
+    changes: &[TopicChange],
     validate_only: bool,
     deadline: Instant,
 ) -> Result<Each<()>, Failure> {
     let metadata = &services.metadata;
     let version = metadata.image().metadata_version();
     let mut results = Vec::with_capacity(changes.len());
-    let mut rest = changes.into_iter().peekable();
+    let mut rest = changes.iter().cloned().peekable();
     while let Some(mut change) = rest.next() {
         let left = deadline.saturating_duration_since(Instant::now());
         if starts_moves(&change, version) {

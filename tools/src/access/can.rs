@@ -74,6 +74,19 @@ impl CanArgs {
             };
             console.line(&format!("{}: {reason}", if allowed { "allowed" } else { "denied" }))?;
         }
-        if allowed { Ok(()) } else { Err(Failure::Logged(1)) }
+        if allowed {
+            return Ok(());
+        }
+        // The decision is that of `enforce`. A failure to learn the modes does not change it.
+        let brokers = admin.security_status().await.unwrap_or_default();
+        let mut modes = brokers.iter().filter_map(|broker| broker.status.as_ref().ok());
+        if modes.any(|status| status.access_mode != "enforce") {
+            console.flush()?;
+            console.note(
+                "note: brokers whose access.mode is not enforce still carry out such requests; \
+                 `thalweg security status` shows the modes",
+            );
+        }
+        Err(Failure::Logged(1))
     }
 }

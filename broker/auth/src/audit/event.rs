@@ -19,18 +19,18 @@ pub enum AuditOutcome {
     Denied,
     /// The request was carried out, but `access.mode = "enforce"` would have refused it.
     WouldDeny,
-    /// An administrative request was admitted. It may still have failed.
+    /// An administrative request was admitted. It may still have failed, or changed nothing.
     Allowed,
-    /// A change of users, ACLs or quotas was stored.
+    /// A change was stored.
     Changed,
     Reloaded,
     ReloadFailed,
 }
 
 impl AuditOutcome {
-    /// Whether each such event gets a line. Clients without any right can cause the others, at any rate.
+    /// Whether something has changed. Clients can cause the other events at any rate.
     pub(super) const fn is_change(self) -> bool {
-        matches!(self, Self::Allowed | Self::Changed | Self::Reloaded | Self::ReloadFailed)
+        matches!(self, Self::Changed | Self::Reloaded | Self::ReloadFailed)
     }
 }
 
@@ -97,8 +97,6 @@ struct Line<'a> {
 
 impl Entry {
     pub(super) fn of(event: &AuditEvent<'_>) -> Self {
-        // The content of a change stays whole, so that long names cannot hide a part of it.
-        let is_change = event.outcome.is_change();
         Self {
             outcome: event.outcome,
             principal: shortened(event.principal),
@@ -107,8 +105,19 @@ impl Entry {
             request: shortened(event.request),
             operation: shortened(event.operation),
             resource: shortened(event.resource),
-            detail: if is_change { event.detail.to_owned() } else { shortened(event.detail) },
+            detail: shortened(event.detail),
         }
+    }
+
+    /// The entry with this text as its whole detail.
+    pub(super) fn with_detail(self, detail: &str) -> Self {
+        Self { detail: detail.to_owned(), ..self }
+    }
+
+    /// The entry without the fields that a client can vary at will.
+    pub(super) fn of_principal(&self) -> Self {
+        let (principal, request) = (&self.principal, &self.request);
+        Self::of(&AuditEvent { principal, request, ..AuditEvent::new(self.outcome) })
     }
 
     /// The line without its end. With `repeats`, it stands for so many events after the first.
@@ -131,7 +140,11 @@ fn utc(time: TimestampMs) -> String {
 fn escape_for_terminals(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for char in json.chars() {
-        if char.is_control() || matches!(char, '\u{2028}'..='\u{202E}' | '\u{2066}'..='\u{2069}') {
+        let is_mark = matches!(char, '\u{61C}' | '\u{200E}' | '\u{200F}');
+        if char.is_control()
+            || is_mark
+            || matches!(char, '\u{2028}'..='\u{202E}' | '\u{2066}'..='\u{2069}')
+        {
             // Writing to a string cannot fail.
             _ = write!(escaped, "\\u{:04x}", u32::from(char));
         } else {

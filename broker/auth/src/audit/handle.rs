@@ -15,10 +15,10 @@ use tokio::time::{Instant, interval_at};
 
 use super::event::{AuditEvent, AuditOutcome, Entry};
 use super::file::append;
-use super::repeats::{Repeats, Seen};
+use super::repeats::{Counting, Repeats, Seen};
 use crate::status::Status;
 
-/// Equal logins and denials within this time share a line.
+/// Equal logins, denials and attempts within this time share a line.
 const PERIOD: Duration = Duration::from_mins(1);
 
 /// Lines that wait for the file. Further changes go to the broker's log, and further logins and denials are dropped.
@@ -74,7 +74,13 @@ impl Audit {
         (audit.clone(), AuditCapture(audit))
     }
 
+    /// Gives each change a line, and counts the repeats of other events.
     pub fn record(&self, event: &AuditEvent<'_>) {
+        let counting = if event.outcome.is_change() { Counting::Never } else { Counting::Equal };
+        self.record_counted(event, counting);
+    }
+
+    pub(crate) fn record_counted(&self, event: &AuditEvent<'_>, counting: Counting) {
         let Shared { repeats, status, clock, metrics, .. } = &*self.0;
         match event.outcome {
             AuditOutcome::Denied => metrics.denied.increment(1),
@@ -85,12 +91,18 @@ impl Audit {
             _ => {}
         }
         let entry = Entry::of(event);
-        let is_change = event.outcome.is_change();
-        let seen = if is_change { Seen::First } else { repeats.locked().count(&entry) };
+        let is_kept = event.outcome.is_change() || counting == Counting::Never;
+        let seen = repeats.locked().count(&entry, counting);
         match seen {
-            Seen::First => self.enqueue(entry.line(clock.wall(), None), is_change),
             Seen::Repeat => {}
-            Seen::Surplus => metrics.audit_dropped.increment(1),
+            Seen::Surplus if !is_kept || counting == Counting::Similar => {
+                metrics.audit_dropped.increment(1);
+            }
+            Seen::First | Seen::Surplus => {
+                // The content of a change stays whole, so that long names cannot hide a part of it.
+                let entry = if is_kept { entry.with_detail(event.detail) } else { entry };
+                self.enqueue(entry.line(clock.wall(), None), is_kept);
+            }
         }
     }
 
@@ -101,7 +113,7 @@ impl Audit {
         let repeated = self.0.repeats.locked().end_period();
         let now = self.0.clock.wall();
         for (entry, repeats) in repeated {
-            self.enqueue(entry.line(now, Some(repeats)), false);
+            self.enqueue(entry.line(now, Some(repeats)), entry.outcome.is_change());
         }
         self.write();
     }

@@ -2,8 +2,8 @@
 //!
 //! Owns the format of the lines and their way to `audit.file` or the broker's log. Recording never waits for the file.
 //!
-//! Invariants: clients cannot make the log or its memory grow beyond a bound for each minute. A change is never dropped: if
-//! the file cannot take it, the broker's log does.
+//! Invariants: without changing something, clients cannot make the log or its memory grow beyond a bound for each minute.
+//! If the file cannot take the line of a change, the broker's log does.
 
 mod event;
 mod file;
@@ -14,3 +14,4 @@ mod tests;
 
 pub use event::{AuditEvent, AuditOutcome};
 pub use handle::{Audit, AuditCapture};
+pub use repeats::Counting;

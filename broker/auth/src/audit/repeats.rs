@@ -1,4 +1,4 @@
-//! Decides which logins and denials get a line: the first of equal events in a period does, the others are counted.
+//! Decides which events get a line. The others are counted, and their count gets a line at the end of the period.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -8,34 +8,89 @@ use super::event::{AuditOutcome, Entry};
 /// Different events of one outcome in a period. Each outcome has its own bound, so that failed logins cannot hide denials.
 pub(super) const EVENTS_MAX: usize = 5_000;
 
+/// Lines for [similar](Counting::Similar) events in a period: enough for an operator, and few for a program.
+pub(super) const SIMILAR_LINES_MAX: u64 = 5;
+
+/// Which events count as repeats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counting {
+    /// Each event gets a line.
+    Never,
+    /// The first of equal events gets a line.
+    Equal,
+    /// The first few of the events that differ only in their detail get a line. For changes that programs make in their
+    /// ordinary work, too.
+    Similar,
+}
+
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Seen {
+    /// The event gets a line.
     First,
     Repeat,
     /// The period has too many different events.
     Surplus,
 }
 
-/// The number of repeats of each event in the current period.
+/// The events of the current period.
 #[derive(Debug, Default)]
-pub(super) struct Repeats(BTreeMap<AuditOutcome, BTreeMap<Entry, u64>>);
+pub(super) struct Repeats {
+    by_outcome: BTreeMap<AuditOutcome, Tallies>,
+    /// Similar events beyond the bound, so that the flood of one user hides no change of another user.
+    by_principal: Tallies,
+}
+
+#[derive(Debug, Default)]
+struct Tallies(BTreeMap<Entry, Tally>);
+
+#[derive(Debug, Default)]
+struct Tally {
+    lines: u64,
+    repeats: u64,
+    /// The latest repeat, if it differs from the key.
+    latest: Option<Entry>,
+}
 
 impl Repeats {
-    pub(super) fn count(&mut self, entry: &Entry) -> Seen {
-        let events = self.0.entry(entry.outcome).or_default();
-        if let Some(repeats) = events.get_mut(entry) {
-            *repeats += 1;
-            Seen::Repeat
-        } else if events.len() < EVENTS_MAX {
-            events.insert(entry.clone(), 0);
-            Seen::First
-        } else {
-            Seen::Surplus
+    pub(super) fn count(&mut self, entry: &Entry, counting: Counting) -> Seen {
+        let tallies = self.by_outcome.entry(entry.outcome).or_default();
+        match counting {
+            Counting::Never => Seen::First,
+            Counting::Equal => tallies.count(entry, entry, 1),
+            Counting::Similar => {
+                match tallies.count(&entry.clone().with_detail(""), entry, SIMILAR_LINES_MAX) {
+                    Seen::Surplus => {
+                        self.by_principal.count(&entry.of_principal(), entry, SIMILAR_LINES_MAX)
+                    }
+                    seen => seen,
+                }
+            }
         }
     }
 
-    /// Begins a new period. Returns the events that were repeated in the last one.
+    /// Begins a new period. Returns the latest of each kind of events that was repeated in the last period, with its count.
     pub(super) fn end_period(&mut self) -> impl Iterator<Item = (Entry, u64)> + use<> {
-        mem::take(&mut self.0).into_values().flatten().filter(|(_, repeats)| *repeats > 0)
+        let Self { by_outcome, by_principal } = mem::take(self);
+        let all = by_outcome.into_values().chain([by_principal]).flat_map(|tallies| tallies.0);
+        all.filter(|(_, tally)| tally.repeats > 0)
+            .map(|(key, tally)| (tally.latest.unwrap_or(key), tally.repeats))
+    }
+}
+
+impl Tallies {
+    fn count(&mut self, key: &Entry, entry: &Entry, lines_max: u64) -> Seen {
+        let is_full = self.0.len() >= EVENTS_MAX;
+        let tally = match self.0.get_mut(key) {
+            Some(tally) => tally,
+            None if is_full => return Seen::Surplus,
+            None => self.0.entry(key.clone()).or_default(),
+        };
+        if tally.lines < lines_max {
+            tally.lines += 1;
+            return Seen::First;
+        }
+        tally.repeats += 1;
+        tally.latest = (entry != key).then(|| entry.clone());
+        Seen::Repeat
     }
 }

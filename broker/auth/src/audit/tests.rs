@@ -12,8 +12,8 @@ use thalweg_harness::Log;
 use thalweg_protocol::TimestampMs;
 
 use super::handle::QUEUE_LINES_MAX;
-use super::repeats::EVENTS_MAX;
-use super::{Audit, AuditEvent, AuditOutcome};
+use super::repeats::{EVENTS_MAX, SIMILAR_LINES_MAX};
+use super::{Audit, AuditEvent, AuditOutcome, Counting};
 use crate::status::Status;
 
 struct Fixture {
@@ -101,6 +101,35 @@ fn repeats_are_counted_but_changes_are_not() {
     let expected = [denied, changed, changed, changed, ("denied", Some(2)), denied];
     let found: Vec<_> = fixture.lines().iter().map(short).collect();
     assert_eq!(found, expected.map(|(outcome, repeats)| (outcome.to_owned(), repeats)));
+}
+
+#[test]
+fn similar_changes_end_in_a_count_with_the_latest() {
+    let fixture = Fixture::new();
+    for offset in 0..100 {
+        let event =
+            AuditEvent { detail: &offset.to_string(), ..AuditEvent::new(AuditOutcome::Changed) };
+        fixture.audit.record_counted(&event, Counting::Similar);
+    }
+    let lines = fixture.lines();
+    let details: Vec<_> = lines.iter().map(|line| line["detail"].as_str().unwrap()).collect();
+    assert_eq!(details, ["0", "1", "2", "3", "4", "99"]);
+    assert_eq!(lines[5]["repeats"], 100 - SIMILAR_LINES_MAX);
+}
+
+#[test]
+fn flood_of_one_user_hides_no_change_of_another() {
+    let fixture = Fixture::new();
+    let reset = |principal, resource: &str| {
+        let event = AuditEvent { principal, resource, ..AuditEvent::new(AuditOutcome::Changed) };
+        fixture.audit.record_counted(&event, Counting::Similar);
+    };
+    for number in 0..EVENTS_MAX + 100 {
+        reset("User:noisy", &format!("group:{number}"));
+    }
+    reset("User:ops", "group:billing");
+    let text = fixture.text();
+    assert!(text.contains("group:billing") && text.lines().count() < EVENTS_MAX + 10);
 }
 
 #[test]

@@ -31,8 +31,13 @@ impl<'a> Resource<'a> {
         }
     }
 
+    /// Such as `topic:orders`, for the audit log.
+    pub fn label(self) -> String {
+        format!("{}:{}", self.kind(), self.short_name())
+    }
+
     /// The name for errors and the audit log. Requests may contain names of 32 KiB.
-    pub(super) fn short_name(self) -> &'a str {
+    fn short_name(self) -> &'a str {
         let name = self.name();
         &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
     }

@@ -139,7 +139,25 @@ fn acl_for_a_host_matches_its_mapped_address() {
     };
     let (rights, _) = caller(AccessMode::Enforce, billing(), false);
     assert!(rights.allows(&from("10.0.0.7"), Operation::Write, ORDERS));
-    assert!(rights.require_any_write(&from("10.0.0.7"), "init_producer").is_ok());
+    assert!(
+        rights
+            .require(
+                &from("10.0.0.7"),
+                "init_producer",
+                Operation::IdempotentWrite,
+                Resource::Cluster
+            )
+            .is_ok()
+    );
     assert!(!rights.allows(&from("10.0.0.8"), Operation::Write, ORDERS));
-    assert!(rights.require_any_write(&from("10.0.0.8"), "init_producer").is_err());
+    assert!(
+        rights
+            .require(
+                &from("10.0.0.8"),
+                "init_producer",
+                Operation::IdempotentWrite,
+                Resource::Cluster
+            )
+            .is_err()
+    );
 }

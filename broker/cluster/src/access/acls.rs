@@ -94,19 +94,20 @@ impl Acls {
         decision
     }
 
-    /// Whether `user` may perform an operation on at least one resource of a kind, which need not exist.
-    pub fn allows_any<'s>(
+    /// An ACL by which `user` may perform an operation on at least one resource of a kind, which need not exist.
+    pub fn allowing_any<'s>(
         &self,
         user: impl Into<Subject<'s>>,
-        address: IpAddr,
+        address: impl Into<Option<IpAddr>>,
         operation: Operation,
         kind: ResourceKind,
-    ) -> bool {
+    ) -> Option<&Acl> {
+        let address = address.into().map(|address| address.to_canonical());
         let user = user.into();
         if kind == ResourceKind::Cluster {
-            return self.decide(user, address, operation, kind, CLUSTER_NAME).is_allowed();
+            let decision = self.decide(user, address, operation, kind, CLUSTER_NAME);
+            return decision.rule().filter(|_| decision.is_allowed());
         }
-        let address = Some(address.to_canonical());
         let denies_all_from = |prefix: &str| {
             let covering = self.of_user(user).flat_map(|it| wider(it, kind, prefix));
             covering.flat_map(|hosts| for_host(hosts, address)).any(|acl| denies(acl, operation))
@@ -114,11 +115,11 @@ impl Acls {
         let patterns = self.of_user(user).flat_map(SharedMap::iter);
         patterns
             .filter(|((resource, ..), _)| *resource == kind)
-            .filter(|(_, hosts)| for_host(hosts, address).any(|acl| allows(acl, operation)))
-            .any(|((_, pattern, name), _)| match pattern {
-                PatternKind::Prefixed => !denies_all_from(name),
-                PatternKind::Literal if name == WILDCARD => !denies_all_from(""),
-                PatternKind::Literal => {
+            .filter_map(|(_, hosts)| for_host(hosts, address).find(|acl| allows(acl, operation)))
+            .find(|acl| match (acl.pattern.kind, acl.pattern.name.as_str()) {
+                (PatternKind::Prefixed, name) => !denies_all_from(name),
+                (PatternKind::Literal, WILDCARD) => !denies_all_from(""),
+                (PatternKind::Literal, name) => {
                     self.decide(user, address, operation, kind, name).is_allowed()
                 }
             })

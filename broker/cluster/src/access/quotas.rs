@@ -86,7 +86,7 @@ impl Quotas {
         self.values.is_same(&other.values)
     }
 
-    pub(crate) fn stored(&self, entity: &QuotaEntity, key: QuotaKey) -> Option<QuotaValue> {
+    pub fn stored(&self, entity: &QuotaEntity, key: QuotaKey) -> Option<QuotaValue> {
         self.values.get(&(entity.clone(), key)).copied()
     }
 

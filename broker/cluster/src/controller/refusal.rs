@@ -23,11 +23,11 @@ pub enum Refusal {
     /// A topic with this name exists.
     #[error("topic {name} exists already")]
     TopicExists { name: TopicName },
-    /// The name is too similar to another one.
+    /// The name is too similar to that of another topic, which the caller may have no right to know.
     #[error(
-        "topic {name}: metrics would not distinguish it from topic {other}, because '.' and '_' are the same there"
+        "topic {name}: metrics would not distinguish it from an existing topic, because '.' and '_' are the same there"
     )]
-    MetricName { name: TopicName, other: TopicName },
+    MetricName { name: TopicName },
     /// No topic has this name.
     #[error("there is no topic {name:?}")]
     UnknownTopic { name: String },

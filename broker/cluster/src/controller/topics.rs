@@ -30,10 +30,8 @@ pub(crate) fn create(
     if image.topic_named(name.as_str()).is_some() {
         return Err(Refusal::TopicExists { name });
     }
-    if asked.needs_metric_name
-        && let Some(other) = with_same_metric_name(image, &name)
-    {
-        return Err(Refusal::MetricName { name, other: other.clone() });
+    if asked.needs_metric_name && image.with_same_metric_name(&name).is_some() {
+        return Err(Refusal::MetricName { name });
     }
     let (has, max) = (image.topic_count(), rules.topics_max);
     // Groups must work in a cluster that has reached its limits.
@@ -94,22 +92,25 @@ fn factor_of_new_topic(
     Ok(factor)
 }
 
-/// A topic whose name differs at most in dots and underscores, which Kafka's metrics do not tell apart. Extends only the
-/// spellings with which some name begins, so the search does not visit all topics.
-fn with_same_metric_name<'a>(image: &'a Image, name: &TopicName) -> Option<&'a TopicName> {
-    let first_from = |start: &str| {
-        let mut names = image.names.range::<str, _>((Bound::Included(start), Bound::Unbounded));
-        names.next().map(|(other, _)| other)
-    };
-    let mut words = name.as_str().split(['.', '_']);
-    let mut starts = vec![words.next()?.to_owned()];
-    for word in words {
-        let longer = starts.iter().flat_map(|it| [format!("{it}.{word}"), format!("{it}_{word}")]);
-        let is_used =
-            |start: &String| first_from(start).is_some_and(|it| it.as_str().starts_with(start));
-        starts = longer.filter(is_used).collect();
+impl Image {
+    /// A topic whose name differs at most in dots and underscores, which Kafka's metrics do not tell apart. Extends only the
+    /// spellings with which some name begins, so the search does not visit all topics.
+    pub fn with_same_metric_name(&self, name: &TopicName) -> Option<&TopicName> {
+        let first_from = |start: &str| {
+            let mut names = self.names.range::<str, _>((Bound::Included(start), Bound::Unbounded));
+            names.next().map(|(other, _)| other)
+        };
+        let mut words = name.as_str().split(['.', '_']);
+        let mut starts = vec![words.next()?.to_owned()];
+        for word in words {
+            let longer =
+                starts.iter().flat_map(|it| [format!("{it}.{word}"), format!("{it}_{word}")]);
+            let is_used =
+                |start: &String| first_from(start).is_some_and(|it| it.as_str().starts_with(start));
+            starts = longer.filter(is_used).collect();
+        }
+        starts.iter().find_map(|whole| first_from(whole).filter(|it| it.as_str() == whole))
     }
-    starts.iter().find_map(|whole| first_from(whole).filter(|it| it.as_str() == whole))
 }
 
 /// How a request changes the replication factor.

@@ -9,7 +9,7 @@ use thalweg_protocol::access::{Acl, Operation, Secret};
 use super::audit::AuditedEdits;
 use super::password::derive_credentials;
 use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdict};
-use crate::cluster::{AccessEdit, MetadataError};
+use crate::cluster::AccessEdit;
 
 /// Each password takes milliseconds of processor time.
 const PASSWORDS_MAX: usize = 1_000;
@@ -63,23 +63,17 @@ impl Call for Request {
             self.check_secrets(context.is_confidential)?;
             let Self { validate_only, fails_as_a_whole, .. } = self;
             let lists = self.into_edits(&services).await?;
-            let audited = AuditedEdits::new(&context, if validate_only { &[] } else { &lists });
-            match services.metadata.alter_access(lists, validate_only, context.timeout).await {
-                Ok(results) => {
-                    audited.conclude(&results);
-                    let lists: Vec<_> =
-                        results.into_iter().map(|it| it.map_err(Failure::from)).collect();
-                    if fails_as_a_whole && let Some(Err(failure)) = lists.first() {
-                        return Err(failure.clone());
-                    }
-                    Ok(Response { lists, metadata_index: services.metadata.image().index().get() })
-                }
-                Err(MetadataError::Refused(refusal)) => {
-                    audited.discard();
-                    Err(refusal.into())
-                }
-                Err(error) => Err(error.into()),
+            let before = services.metadata.image();
+            let mut audited = AuditedEdits::begin(&context, validate_only, before.access(), &lists);
+            let altered =
+                services.metadata.alter_access(lists, validate_only, context.timeout).await;
+            let results = audited.changes.check(altered)?;
+            audited.conclude(&results);
+            let lists: Vec<_> = results.into_iter().map(|it| it.map_err(Failure::from)).collect();
+            if fails_as_a_whole && let Some(Err(failure)) = lists.first() {
+                return Err(failure.clone());
             }
+            Ok(Response { lists, metadata_index: services.metadata.image().index().get() })
         })
     }
 }

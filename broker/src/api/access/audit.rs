@@ -1,78 +1,132 @@
-//! Writes the changes of users, ACLs and quotas to the audit log.
+//! Describes the changes of users, ACLs and quotas for the audit log.
 
-use std::mem;
+use std::iter::once;
 
-use thalweg_protocol::access::{Acl, Quota};
+use thalweg_protocol::access::{Acl, AclFilter, Quota};
 
-use crate::api::Context;
-use crate::cluster::AccessEdit;
+use crate::api::audit::{AuditedChanges, Effect, Intent};
+use crate::api::{Context, Operation, Resource};
+use crate::cluster::{Access, AccessEdit, Each};
 
 /// Lists of edits that are on their way to the controller.
-///
-/// The controller may store them although the client disconnects or the deadline passes. So lists whose results do not arrive
-/// are audited, too, when this is dropped.
-pub(super) struct AuditedEdits<'a> {
-    context: &'a Context,
-    lists: Vec<Vec<String>>,
+pub(super) struct AuditedEdits {
+    pub(super) changes: AuditedChanges,
+    lists: Vec<Vec<Described>>,
 }
 
-impl<'a> AuditedEdits<'a> {
-    pub(super) fn new(context: &'a Context, lists: &[Vec<AccessEdit>]) -> Self {
-        let lists = lists.iter().map(|edits| edits.iter().map(describe).collect()).collect();
-        Self { context, lists }
+/// An edit in words, and the effect that it is expected to have.
+struct Described {
+    operation: Operation,
+    text: String,
+    expected: Expected,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Expected {
+    Change,
+    NoChange,
+    /// The result names the ACLs that the edit has removed.
+    Removal {
+        is_of_user: bool,
+    },
+}
+
+impl AuditedEdits {
+    pub(super) fn begin(
+        context: &Context,
+        validate_only: bool,
+        before: &Access,
+        lists: &[Vec<AccessEdit>],
+    ) -> Self {
+        // An earlier removal in the same request makes `before` outdated.
+        let mut may_be_outdated = false;
+        let mut describe = |edit: &AccessEdit| {
+            let mut described = describe(before, edit);
+            if may_be_outdated && described.expected == Expected::NoChange {
+                described.expected = Expected::Change;
+            }
+            may_be_outdated |= described.expected != Expected::NoChange
+                && !matches!(edit, AccessEdit::AddAcl { .. });
+            described
+        };
+        let lists: Vec<Vec<_>> =
+            lists.iter().map(|edits| edits.iter().map(&mut describe).collect()).collect();
+        let intent = |it: &Described| Intent::new(it.operation, Resource::Cluster, it.text.clone());
+        let changes =
+            AuditedChanges::begin(context, validate_only, lists.iter().flatten().map(intent));
+        Self { changes, lists }
     }
 
-    /// Audits the lists that are stored, with the ACLs that they have removed.
-    pub(super) fn conclude<E>(mut self, results: &[Result<Vec<Acl>, E>]) {
-        for (changes, result) in mem::take(&mut self.lists).iter().zip(results) {
-            let Ok(removed) = result else { continue };
-            for change in changes {
-                self.audit(change);
-            }
-            for acl in removed {
-                self.audit(&format!("remove ACL: {acl}"));
-            }
+    /// Audits the lists that are stored. The ACLs that a list has removed follow its last removal.
+    pub(super) fn conclude(mut self, results: &Each<Vec<Acl>>) {
+        for (edits, result) in self.lists.iter().zip(results) {
+            let last_removal =
+                edits.iter().rposition(|it| matches!(it.expected, Expected::Removal { .. }));
+            self.changes.conclude(edits.iter().enumerate().map(|(index, edit)| {
+                Effect::of(result, |removed| match edit.expected {
+                    Expected::NoChange => Effect::Unchanged,
+                    Expected::Removal { is_of_user: false } if removed.is_empty() => {
+                        Effect::Unchanged
+                    }
+                    Expected::Removal { .. } if last_removal == Some(index) => {
+                        let removed = removed.iter().map(|acl| format!("remove ACL: {acl}"));
+                        Effect::StoredAs(once(edit.text.clone()).chain(removed).collect())
+                    }
+                    Expected::Change | Expected::Removal { .. } => Effect::Stored,
+                })
+            }));
         }
     }
-
-    /// Audits nothing, because nothing was stored.
-    pub(super) fn discard(mut self) {
-        self.lists.clear();
-    }
-
-    fn audit(&self, change: &str) {
-        self.context.rights.audit_change(self.context.request, change);
-    }
 }
 
-impl Drop for AuditedEdits<'_> {
-    fn drop(&mut self) {
-        for change in self.lists.iter().flatten() {
-            self.audit(&format!("outcome unknown: {change}"));
+/// Describes the edit without a secret.
+fn describe(before: &Access, edit: &AccessEdit) -> Described {
+    let change_if = |changes| if changes { Expected::Change } else { Expected::NoChange };
+    let of_quota = |text: String, entity, key, new| {
+        let old = before.quotas().stored(entity, key);
+        let was = old.filter(|_| old != new).map(|old| format!(" (was {old})")).unwrap_or_default();
+        Described {
+            operation: Operation::AlterConfigs,
+            text: text + &was,
+            expected: change_if(old != new),
         }
-    }
-}
-
-/// The edit in words, without a secret.
-fn describe(edit: &AccessEdit) -> String {
-    match edit {
-        AccessEdit::AddUser { user, .. } => format!("add user {user:?}"),
-        AccessEdit::ReplaceCredentials { user, .. } => format!("set the password of user {user:?}"),
+    };
+    let (text, expected) = match edit {
+        AccessEdit::AddUser { user, .. } => (format!("add user {user:?}"), Expected::Change),
+        AccessEdit::ReplaceCredentials { user, .. } => {
+            (format!("set the password of user {user:?}"), Expected::Change)
+        }
         AccessEdit::SetCredential { user, credential } => {
-            format!("set the password of user {user:?} for {}", credential.hash)
+            (format!("set the password of user {user:?} for {}", credential.hash), Expected::Change)
         }
         AccessEdit::RemoveCredential { user, hash } => {
-            format!("remove the password of user {user:?} for {hash}")
+            (format!("remove the password of user {user:?} for {hash}"), Expected::Change)
         }
-        AccessEdit::RemoveUser { user } => format!("remove user {user:?}"),
-        AccessEdit::AddAcl { acl } => format!("add ACL: {acl}"),
-        AccessEdit::RemoveAcls { filter } => match &filter.user {
-            Some(user) => format!("remove ACLs of user {user:?} by a filter"),
-            None => "remove ACLs of any user by a filter".to_owned(),
-        },
+        AccessEdit::RemoveUser { user } => {
+            (format!("remove user {user:?}"), Expected::Removal { is_of_user: true })
+        }
+        AccessEdit::AddAcl { acl } => {
+            let exists = before.acls().matching(&AclFilter::exactly(acl)).any(|known| known == acl);
+            (format!("add ACL: {acl}"), change_if(!exists))
+        }
+        AccessEdit::RemoveAcls { filter } => {
+            let owner = filter
+                .user
+                .as_ref()
+                .map_or_else(|| "any user".to_owned(), |user| format!("user {user:?}"));
+            (format!("remove ACLs of {owner} by a filter"), Expected::Removal { is_of_user: false })
+        }
         AccessEdit::SetQuota { quota: Quota { entity, key, value } } => {
-            format!("set {key} of {entity} to {value}")
+            return of_quota(
+                format!("set {key} of {entity} to {value}"),
+                entity,
+                *key,
+                Some(*value),
+            );
         }
-        AccessEdit::RemoveQuota { entity, key } => format!("remove {key} of {entity}"),
-    }
+        AccessEdit::RemoveQuota { entity, key } => {
+            return of_quota(format!("remove {key} of {entity}"), entity, *key, None);
+        }
+    };
+    Described { operation: Operation::Alter, text, expected }
 }

@@ -3,6 +3,7 @@
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{ClusterSetting, ClusterSettingsRequest, ClusterSettingsResponse};
 
+use crate::api::configs::change_settings;
 use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::ChangeSettings;
 use crate::cluster::{ClusterSettings, DEFAULTS_SINCE, OPERATIONS_SINCE, Refusal, SettingEdit};
@@ -26,7 +27,7 @@ impl Call for ClusterSettingsRequest {
                     value: change.value,
                 });
                 let change = ChangeSettings { edits: edits.collect(), validate_only: false };
-                services.metadata.execute(change, context.timeout).await?;
+                change_settings(&services, &context, change, context.timeout).await?;
             }
             let image = services.metadata.image();
             let found = image.metadata_version();

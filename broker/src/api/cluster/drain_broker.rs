@@ -2,6 +2,7 @@
 
 use thalweg_protocol::native::{DrainBrokerRequest, DrainBrokerResponse};
 
+use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::Drain;
 
@@ -16,7 +17,13 @@ impl Call for DrainBrokerRequest {
         Started::pending(async move {
             let Self { broker, cancel, validate_only } = self;
             let drain = Drain { broker, is_draining: !cancel, validate_only };
-            services.metadata.execute(drain, context.timeout).await?;
+            let was_draining = services.metadata.image().is_draining(broker);
+            let detail =
+                format!("{} the drain of broker {broker}", if cancel { "cancel" } else { "start" });
+            let mut audited =
+                AuditedChanges::begin(&context, validate_only, [Intent::on_cluster(detail)]);
+            audited.check(services.metadata.execute(drain, context.timeout).await)?;
+            audited.conclude([Effect::stored_if(was_draining == cancel)]);
             Ok(DrainBrokerResponse {})
         })
     }

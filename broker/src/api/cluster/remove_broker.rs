@@ -2,6 +2,7 @@
 
 use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 
+use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::topics::warn_of_minimum;
 use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::RemoveBroker;
@@ -42,7 +43,13 @@ impl Call for Request {
             let Self { broker, accept_loss } = self;
             let before = services.metadata.image();
             let remove = RemoveBroker { broker, accept_loss };
-            let removal = services.metadata.execute(remove, context.timeout).await?;
+            let loss = if accept_loss { ", accepting a loss of records" } else { "" };
+            let intent = Intent::on_cluster(format!("remove broker {broker}{loss}"));
+            let mut audited = AuditedChanges::begin(&context, false, [intent]);
+            let removal =
+                audited.check(services.metadata.execute(remove, context.timeout).await)?;
+            audited
+                .conclude([Effect::stored_if(removal.is_done && before.broker(broker).is_some())]);
             if removal.not_replaced > 0 {
                 for topic in before.topics() {
                     warn_of_minimum(&services, topic.name.as_str());

@@ -1,5 +1,6 @@
 //! Raises the metadata version at an operator's request.
 
+use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::{MetadataError, check_upgrade, request};
 
@@ -31,10 +32,13 @@ impl Call for Request {
             if former_version < version {
                 check_upgrade(&image, version).map_err(MetadataError::from)?;
                 if !self.validate_only {
-                    services
-                        .metadata
-                        .execute(request::Upgrade { version }, context.timeout)
-                        .await?;
+                    let detail =
+                        format!("set the metadata version to {version} (was {former_version})");
+                    let mut audited =
+                        AuditedChanges::begin(&context, false, [Intent::on_cluster(detail)]);
+                    let upgrade = request::Upgrade { version };
+                    audited.check(services.metadata.execute(upgrade, context.timeout).await)?;
+                    audited.conclude([Effect::Stored]);
                     tracing::info!(
                         version,
                         "raised the metadata version on request: brokers cannot be downgraded any more"

@@ -4,6 +4,7 @@ use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{DescribedVoter, VotersRequest, VotersResponse};
 
 use super::describe_cluster::state;
+use crate::api::audit::{AuditedChanges, Effect, Intent, listed};
 use crate::api::native_fields::endpoint;
 use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::Image;
@@ -21,8 +22,16 @@ impl Call for VotersRequest {
         Started::pending(async move {
             let Self { choose, accept_single } = self;
             if let Some(brokers) = choose {
+                let old = services.metadata.image().chosen_voters().to_vec();
+                let detail =
+                    format!("set the chosen voters to {} (was {})", listed(&brokers), listed(&old));
+                let mut audited =
+                    AuditedChanges::begin(&context, false, [Intent::on_cluster(detail)]);
                 let choose = ChooseVoters { brokers, accept_single };
-                services.metadata.execute(choose, context.timeout).await?;
+                audited.check(services.metadata.execute(choose, context.timeout).await)?;
+                audited.conclude([Effect::stored_if(
+                    services.metadata.image().chosen_voters() != old,
+                )]);
             }
             let image = services.metadata.image();
             let voters = voters(&image, &context.listener);

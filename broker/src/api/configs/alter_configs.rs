@@ -5,10 +5,11 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::time::Instant;
 
+use super::stored_settings::change_settings;
 use crate::api::topics::Alter;
 use crate::api::{
-    Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict,
-    begin_checked,
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, begin_checked,
 };
 use crate::cluster::request::ChangeSettings;
 use crate::cluster::{DEFAULTS_SINCE, OPERATIONS_SINCE, SettingChange, SettingEdit, TopicChange};
@@ -61,12 +62,14 @@ impl Call for Request {
                 Change::Broker(change) => brokers.push((place, change)),
             }
         }
-        let topics = begin_checked(Alter { topics, validate_only }, Arc::clone(&services), context);
+        let topics =
+            begin_checked(Alter { topics, validate_only }, Arc::clone(&services), context.clone());
         Started::pending(async move {
             let topics = topics.response().await?.topics;
             let mut results: Results = topics.into_iter().map(|(_, result)| result).collect();
             for (place, change) in brokers {
-                let result = alter_broker(&services, change, validate_only, deadline).await;
+                let result =
+                    alter_broker(&services, &context, change, validate_only, deadline).await;
                 results.insert(place.min(results.len()), result);
             }
             Ok(results)
@@ -76,6 +79,7 @@ impl Call for Request {
 
 async fn alter_broker(
     services: &Services,
+    context: &Context,
     BrokerChange { broker, settings }: BrokerChange,
     validate_only: bool,
     deadline: Instant,
@@ -94,7 +98,7 @@ async fn alter_broker(
         return Ok(());
     }
     let left = deadline.saturating_duration_since(Instant::now());
-    Ok(services.metadata.execute(ChangeSettings { edits, validate_only }, left).await?)
+    change_settings(services, context, ChangeSettings { edits, validate_only }, left).await
 }
 
 /// The value of a setting after the change; `None` if the change deletes the value.

@@ -3,6 +3,7 @@
 use thalweg_protocol::PartitionIndex;
 
 use super::ask::{EachGroup, check_distinct, for_each, led_shards, refused};
+use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::{
     Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, View, Wait,
 };
@@ -27,12 +28,13 @@ impl Call for List {
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         let view = guard.view();
-        if view.allows(Operation::Describe, Resource::Cluster) {
-            return Ok(Permit::whole());
-        }
+        let sees_cluster = view.allows(Operation::Describe, Resource::Cluster);
         Ok(Permit::whole().amended(move |(groups, _): &mut Self::Response| {
-            groups
-                .retain(|listed| view.allows(Operation::Describe, Resource::Group(&listed.group)));
+            groups.retain(|listed| {
+                let group = Resource::Group(&listed.group);
+                view.allows(Operation::Describe, group)
+                    || (sees_cluster && !view.denies(Operation::Describe, group))
+            });
         }))
     }
 
@@ -113,6 +115,9 @@ impl Call for Delete {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<EachGroup<()>> {
         let all = for_each(self.0, move |name| {
+            let detail = "delete the group with its offsets".to_owned();
+            let intent = Intent::new(Operation::Delete, Resource::Group(&name), detail);
+            let mut audited = AuditedChanges::begin(&context, false, [intent]);
             let answer =
                 services.groups.ask(coordinator::Request::Delete(name.clone()), context.timeout);
             async move {
@@ -120,6 +125,7 @@ impl Call for Delete {
                     Ok(Answer::Deleted) => Ok(()),
                     other => Err(refused(other)),
                 };
+                audited.conclude([Effect::of(&deleted, |()| Effect::Stored)]);
                 (name, deleted)
             }
         });

@@ -5,6 +5,7 @@
 
 mod administration;
 mod ask;
+mod audit;
 mod classic;
 mod find;
 mod heartbeat;

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::TopicPartition;
+use thalweg_protocol::{Offset, TopicPartition};
 
 use super::ask::{ask, check_distinct, for_each, led_shards, refused};
+use super::audit::audit_offsets;
 use super::size::{OffsetsSize, check_repetitions};
 use crate::api::{
     Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, View, Wait,
@@ -29,7 +30,14 @@ impl Call for Commit {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
-        ask(&services, coordinator::Request::Commit(self), &context, done)
+        let start = |commit| ask(&services, coordinator::Request::Commit(commit), &context, done);
+        if !self.member.is_empty() || !context.rights.audits_changes() {
+            return start(self);
+        }
+        let offsets = self.items.iter().map(|item| (item.partition, item.offset)).collect();
+        audit_offsets(&services, &context, Operation::Read, self.group.clone(), offsets, || {
+            start(self)
+        })
     }
 }
 
@@ -42,7 +50,15 @@ impl Call for DeleteOffsets {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
-        ask(&services, coordinator::Request::DeleteOffsets(self), &context, done)
+        let start =
+            |delete| ask(&services, coordinator::Request::DeleteOffsets(delete), &context, done);
+        if !context.rights.audits_changes() {
+            return start(self);
+        }
+        let offsets = self.partitions.iter().map(|at| (*at, Offset::NONE)).collect();
+        audit_offsets(&services, &context, Operation::Delete, self.group.clone(), offsets, || {
+            start(self)
+        })
     }
 }
 

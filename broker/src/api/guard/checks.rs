@@ -54,28 +54,6 @@ impl<'a> Guard<'a> {
         Ok(Permit::whole())
     }
 
-    /// Checks an operation on a topic that the same right on the cluster allows, too.
-    pub(crate) fn require_on_topic_or_cluster(
-        &self,
-        operation: Operation,
-        topic: &str,
-    ) -> Result<(), Failure> {
-        let (Context { rights, request, .. }, image) =
-            (self.context, self.services.metadata.image());
-        Ok(rights.require_there_or_on_cluster(
-            &image,
-            request,
-            operation,
-            Resource::Topic(topic),
-        )?)
-    }
-
-    /// Checks that the caller may write some topic.
-    pub(crate) fn require_any_write(&self) -> Result<(), Failure> {
-        let Context { rights, request, .. } = self.context;
-        Ok(rights.require_any_write(&self.services.metadata.image(), request)?)
-    }
-
     /// Checks an operation on users, ACLs or quotas, which is an operation on the cluster. Refuses also in `report`, and
     /// refuses every anonymous caller.
     pub(crate) fn require_for_access(&self, operation: Operation) -> Result<(), Failure> {

@@ -93,6 +93,11 @@ impl View {
         self.rights.allows(&self.image, operation, resource)
     }
 
+    /// Whether an ACL denies the operation to the caller. Audits nothing.
+    pub(in crate::api) fn denies(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.rights.denies(&self.image, operation, resource)
+    }
+
     pub(in crate::api) fn require(
         &self,
         operation: Operation,

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
+use crate::api::audit::{AuditedChanges, Effect, Intent, topic_name};
 use crate::api::in_pool::answer_in_turns;
-use crate::api::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Services, Started, Verdict};
+use crate::cluster::Image;
 use crate::partition::{Partition, delete_records};
 
 #[derive(Debug)]
@@ -43,7 +45,23 @@ impl Call for Request {
     /// none may bring the records back when it is elected.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
+            let image = services.metadata.image();
+            let mut audited = AuditedChanges::begin(
+                &context,
+                false,
+                self.items.iter().map(|item| intent(&image, item)),
+            );
+            let log_start =
+                |item: &Item| services.table.get(item.partition).map(|it| it.reader().log_start());
+            let old: Vec<_> =
+                self.items.iter().map(|item| log_start(item).unwrap_or(Offset::NONE)).collect();
             let mut items = answer_in_turns(Arc::clone(&services), self.items, delete).await;
+            audited.conclude(
+                items
+                    .iter()
+                    .zip(old)
+                    .map(|((at, result), old)| Effect::of(result, |new| effect(*at, old, *new))),
+            );
             let deadline = tokio::time::Instant::now() + context.timeout;
             for (at, outcome) in &mut items {
                 if let Ok(log_start) = *outcome {
@@ -56,6 +74,23 @@ impl Call for Request {
             Ok(Response { items })
         })
     }
+}
+
+fn intent(image: &Image, Item { partition: at, before }: &Item) -> Intent {
+    let end =
+        before.map_or_else(|| "the high watermark".to_owned(), |offset| format!("offset {offset}"));
+    let detail = format!("delete the records of partition {} below {end}", at.partition);
+    Intent::new(Operation::Delete, Resource::Topic(&topic_name(image, at.topic)), detail)
+}
+
+fn effect(at: TopicPartition, old: Offset, new: Offset) -> Effect {
+    if old == new {
+        return Effect::Unchanged;
+    }
+    Effect::StoredAs(vec![format!(
+        "set the log start of partition {} to {new} (was {old})",
+        at.partition
+    )])
 }
 
 async fn replicated(

@@ -5,6 +5,8 @@ use std::time::Duration;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 use tokio::time::Instant;
 
+use super::audit;
+use crate::api::audit::{AuditedChanges, Effect};
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::{Elect, ElectLeaders};
 use crate::cluster::{Each, Image, MetadataError, MetadataHandle, OPERATIONS_SINCE, Partition};
@@ -51,7 +53,15 @@ impl Call for Request {
                     continue;
                 }
                 let left = deadline.saturating_duration_since(Instant::now());
-                let elected = elect(&services.metadata, &election, left).await?.pop();
+                let intent = audit::election(&image, at, election.unclean);
+                let mut audited = AuditedChanges::begin(&context, false, [intent]);
+                let elected =
+                    audited.check(elect(&services.metadata, &election, left).await)?.pop();
+                audited.conclude(elected.iter().map(|result| {
+                    Effect::of(result, |leader| {
+                        audit::elected(&image, at, election.unclean, *leader)
+                    })
+                }));
                 let image = services.metadata.image();
                 let epoch =
                     image.partition(at).map_or(LeaderEpoch::UNCHECKED, |it| it.leader_epoch);

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
 use tokio::time::Instant;
 
+use super::audit;
+use crate::api::audit::{AuditedChanges, Effect};
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::Elect;
 use crate::cluster::{Image, Partition, Refusal, Topic, is_healthy};
@@ -59,7 +61,12 @@ impl Call for Request {
                 let (leader, unclean) = (BrokerId::NONE, kind == Kind::Unclean);
                 let elect = Elect { partitions: part.to_vec(), leader, unclean };
                 let left = deadline.saturating_duration_since(Instant::now());
-                let leaders = services.metadata.execute(elect, left).await?;
+                let intents = part.iter().map(|at| audit::election(&image, *at, unclean));
+                let mut audited = AuditedChanges::begin(&context, false, intents);
+                let leaders = audited.check(services.metadata.execute(elect, left).await)?;
+                audited.conclude(part.iter().zip(&leaders).map(|(at, result)| {
+                    Effect::of(result, |leader| audit::elected(&image, *at, unclean, *leader))
+                }));
                 decisions.extend(part.iter().copied().zip(leaders));
             }
             let results = topics.into_iter().map(|(name, indexes)| {

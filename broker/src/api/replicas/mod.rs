@@ -1,5 +1,6 @@
 //! Requests that describe, elect, move or rebuild the replicas of partitions.
 
+mod audit;
 mod describe_moves;
 mod describe_replicas;
 pub(crate) mod elect_leaders;

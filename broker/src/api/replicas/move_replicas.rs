@@ -2,6 +2,7 @@
 
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
 
+use crate::api::audit::{AuditedChanges, Effect, Intent, listed, partition_name};
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::MoveReplicas;
 use crate::cluster::{Image, MoveAction, MoveOrder, MoveReason, Refusal};
@@ -56,8 +57,14 @@ impl Call for Request {
                 Some(order(*found.as_ref().ok()?, &asked.action, keeps_factor))
             });
             let request = MoveReplicas { orders: orders.collect(), validate_only };
-            let mut results =
-                services.metadata.execute(request, context.timeout).await?.into_iter();
+            let intents = request.orders.iter().map(|order| intent(&image, order));
+            let mut audited = AuditedChanges::begin(&context, validate_only, intents);
+            let results =
+                audited.check(services.metadata.execute(request, context.timeout).await)?;
+            audited.conclude(
+                results.iter().map(|result| Effect::of(result, |it| Effect::stored_if(*it))),
+            );
+            let mut results = results.into_iter();
             let results = found.into_iter().map(|found| {
                 found.and_then(|_| results.next().unwrap_or(Ok(false)).map_err(Failure::from))
             });
@@ -99,4 +106,16 @@ fn order(partition: TopicPartition, action: &Action, keeps_factor: bool) -> Move
         Action::Unpin => MoveAction::Unpin,
     };
     MoveOrder { partition, partition_epoch: None, action }
+}
+
+fn intent(before: &Image, order: &MoveOrder) -> Intent {
+    let partition = partition_name(before, order.partition);
+    Intent::on_cluster(match &order.action {
+        MoveAction::Start { to, .. } => {
+            let old = before.partition(order.partition).into_iter().flat_map(|it| it.brokers());
+            format!("move the replicas of {partition} to {} (was {})", listed(to), listed(old))
+        }
+        MoveAction::Cancel => format!("cancel the move of {partition}"),
+        MoveAction::Unpin => format!("unpin {partition}"),
+    })
 }

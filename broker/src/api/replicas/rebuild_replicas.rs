@@ -5,6 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::native::{RebuildReplicasRequest, RebuildReplicasResponse};
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
+use crate::api::audit::{AuditedChanges, Effect, Intent, partition_name};
 use crate::api::native_fields::count;
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::Rebuild;
@@ -37,8 +38,18 @@ impl Call for RebuildReplicasRequest {
             if lost.is_empty() {
                 return Ok(RebuildReplicasResponse { replicas: 0, without_copy: 0 });
             }
+            let intents = lost.iter().map(|at| {
+                Intent::on_cluster(format!(
+                    "rebuild the replica of {} on broker {broker}",
+                    partition_name(&image, *at)
+                ))
+            });
+            let mut audited = AuditedChanges::begin(&context, false, intents);
             let order = Rebuild { broker, partitions: lost };
-            let partitions = services.metadata.execute(order, context.timeout).await?;
+            let partitions =
+                audited.check(services.metadata.execute(order, context.timeout).await)?;
+            audited
+                .conclude(partitions.iter().map(|result| Effect::of(result, |_| Effect::Stored)));
             let replicas = partitions.iter().filter(|one| one.is_ok()).count();
             let without_copy = count(partitions.len() - replicas);
             Ok(RebuildReplicasResponse { replicas: count(replicas), without_copy })

@@ -6,6 +6,7 @@ use thalweg_protocol::native::{StrayReplica, StrayReplicasRequest, StrayReplicas
 use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_storage::{LogDir, METADATA_FILE, PartitionMetadata};
 
+use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::in_pool::answer_all;
 use crate::api::native_fields::split;
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
@@ -19,7 +20,7 @@ impl Call for StrayReplicasRequest {
     }
 
     /// Lists the folders of all directories and removes the requested ones.
-    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         answer_all(services, usize::MAX, move |services| {
             let mut replicas = Vec::new();
             for directory in services.table.directories() {
@@ -35,6 +36,13 @@ impl Call for StrayReplicasRequest {
                         .any(|named| (named.topic, named.partition) == (topic, partition));
                     let (removed, error) =
                         split(if is_named { remove(dir, at) } else { Ok(false) });
+                    if removed == Some(true) {
+                        let intent = Intent::on_cluster(format!(
+                            "remove the stray folder {}",
+                            path.display()
+                        ));
+                        AuditedChanges::begin(&context, false, [intent]).conclude([Effect::Stored]);
+                    }
                     replicas.push(StrayReplica {
                         topic,
                         partition,

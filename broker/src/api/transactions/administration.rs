@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, TopicPartition};
 
+use crate::api::audit::{AuditedChanges, Effect, Intent, partition_name};
 use crate::api::groups::{check_distinct, for_each, led_shards, refused};
 use crate::api::{
     Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
@@ -132,11 +133,18 @@ impl Call for AbortOrphans {
             let mut results = Vec::with_capacity(self.0.len());
             let deadline = tokio::time::Instant::now() + context.timeout;
             for (at, producer) in self.0 {
+                let partition = partition_name(&services.metadata.image(), at);
+                let detail =
+                    format!("abort the orphaned transaction of producer {producer} in {partition}");
+                let mut audited =
+                    AuditedChanges::begin(&context, false, [Intent::on_cluster(detail)]);
                 let aborted = tokio::time::timeout_at(deadline, abort(&services, at, producer));
-                results.push(aborted.await.unwrap_or_else(|_elapsed| {
+                let result = aborted.await.unwrap_or_else(|_elapsed| {
                     let message = format!("producer {producer}: not checked in time; retry");
                     Err(Failure::new(ErrorCode::TimedOut, message))
-                }));
+                });
+                audited.conclude([Effect::of(&result, |()| Effect::Stored)]);
+                results.push(result);
             }
             Ok(results)
         })

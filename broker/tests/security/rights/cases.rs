@@ -5,6 +5,7 @@ use thalweg_broker::config::AccessMode;
 use thalweg_harness::until_async;
 use thalweg_protocol::access::Operation::{All, Create, Describe, DescribeConfigs, Read, Write};
 use thalweg_protocol::access::ResourceKind::{Group, Topic};
+use thalweg_protocol::access::{Acl, Pattern};
 use thalweg_protocol::kafka::consumer_group_describe::ConsumerGroupDescribeRequest;
 use thalweg_protocol::kafka::create_topics::{CreatableTopic, CreateTopicsRequest};
 use thalweg_protocol::kafka::describe_groups::DescribeGroupsRequest;
@@ -14,8 +15,8 @@ use thalweg_protocol::kafka::produce::{ProducePartition, ProduceRequest, Produce
 use thalweg_protocol::native::{self, ApiError};
 use thalweg_protocol::{ErrorCode, MemberEpoch, TopicId, kafka};
 
-use super::setup::{Setup, allow, batch, create, fetch, find, join, produce};
-use crate::caller::{kafka_frame, native_frame, native_response};
+use super::setup::{PASSWORD, Setup, USER, allow, batch, create, fetch, find, join, produce};
+use crate::caller::{Caller, kafka_frame, native_frame, native_response};
 
 const FORBIDDEN_TOPIC: kafka::ErrorCode = kafka::ErrorCode::TOPIC_AUTHORIZATION_FAILED;
 
@@ -92,6 +93,52 @@ async fn revocation_applies_to_a_waiting_fetch() {
     let partition = &fetched.topics[0].partitions[0];
     assert_eq!(code(partition.error.as_ref()), Some(ErrorCode::NotAuthorized));
     assert!(partition.records.is_empty());
+}
+
+#[tokio::test]
+async fn new_password_ends_a_waiting_fetch() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    let topic = setup.topic("orders").await;
+    setup.set_acls([allow(Read, Topic, "orders")]).await;
+    let mut reader = Caller::of_native(&setup.broker.address(), USER, PASSWORD).await;
+    reader.send(&native_frame(0, &fetch(topic, 1, 60_000))).await;
+    reader.native(&fetch(topic, 0, 0)).await.unwrap();
+    let change =
+        native::AccessChange::SetPassword { user: USER.to_owned(), password: "new".into() };
+    let request = native::AlterAccessRequest { changes: vec![change], validate_only: false };
+    setup.admin.native(&request).await.unwrap();
+    setup.append(topic).await;
+    assert_eq!(reader.receive().await, None);
+}
+
+#[tokio::test]
+async fn denial_on_a_topic_beats_the_right_on_the_cluster() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    setup.topic("ledger").await;
+    setup.topic("scratch").await;
+    let denial = Acl::deny(USER, All, Pattern::prefixed(Topic, "ledger"));
+    setup.set_acls([Acl::allow(USER, All, Pattern::cluster()), denial]).await;
+    let names = vec!["ledger".to_owned(), "scratch".to_owned()];
+    let deleted = setup.native.native(&native::DeleteTopicsRequest { names }).await.unwrap();
+    let codes: Vec<_> = deleted.topics.iter().map(|it| code(it.error.as_ref())).collect();
+    assert_eq!(codes, [Some(ErrorCode::NotAuthorized), None]);
+    let created = setup.native.native(&create("ledger.eu")).await.unwrap();
+    assert_eq!(code(created.topics[0].error.as_ref()), Some(ErrorCode::NotAuthorized));
+}
+
+#[tokio::test]
+async fn refusal_of_a_similar_name_reveals_no_topic() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    setup.topic("pay.secret").await;
+    let name = "pay_secret".to_owned();
+    let topic =
+        CreatableTopic { name, num_partitions: 1, replication_factor: 1, ..Default::default() };
+    let request = CreateTopicsRequest { topics: vec![topic], ..Default::default() };
+    for (allowed, is_named) in [("pay_secret", false), ("*", true)] {
+        setup.set_acls([allow(All, Topic, allowed)]).await;
+        let message = setup.kafka.kafka(7, &request).await.topics.remove(0).error_message.unwrap();
+        assert_eq!(message.contains("pay.secret"), is_named, "{message}");
+    }
 }
 
 #[tokio::test]

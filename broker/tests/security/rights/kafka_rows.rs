@@ -78,7 +78,8 @@ fn records() -> Vec<Row> {
                 partitions: partitions
             });
             with!(delete_records::DeleteRecordsRequest { topics: vec![topic] })
-        }),
+        })
+        .or((Delete, Cluster)),
         kafka(&[(Read, Topic)], |it| {
             let topic = with!(describe_producers::DescribeProducersTopic {
                 name: it.topic,

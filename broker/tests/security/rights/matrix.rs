@@ -1,5 +1,7 @@
 //! Sends every request, in each version, with no right, the exact rights, all other rights, a prefix and a deny.
 //!
+//! In each case, the answer of `thalweg user can` for the rights of the row must be the fate of the request.
+//!
 //! A refusal has Kafka's code for its resource, changes nothing, and is the same for a missing resource.
 
 use thalweg_broker::config::AccessMode;
@@ -26,6 +28,8 @@ const LOGIN: [Kind; 4] = [
     Kind::Native(Api::Handshake),
     Kind::Native(Api::Authenticate),
 ];
+
+const ALTERNATIVE: &str = "the alternative";
 
 #[test]
 fn every_request_has_a_row() {
@@ -102,6 +106,11 @@ impl Check<'_> {
             let mut denied = self.exact(needs.iter());
             denied.push(Acl::deny(USER, need.0, Pattern::literal(need.1, self.name(need.1))));
             self.refused("a deny", denied, need.1).await;
+            if !self.row.is_for_any_topic {
+                let mut all: Vec<_> = KINDS.map(|kind| on_every(Operation::All, kind)).into();
+                all.push(Acl::deny(USER, need.0, Pattern::literal(need.1, self.name(need.1))));
+                self.refused("all rights and a deny", all, need.1).await;
+            }
         }
     }
 
@@ -116,7 +125,7 @@ impl Check<'_> {
         };
         self.permitted("a prefix", self.row.needs.iter().map(prefixed).collect()).await;
         if self.row.or.is_some() {
-            self.permitted("the alternative", self.exact(self.row.or.iter())).await;
+            self.permitted(ALTERNATIVE, self.exact(self.row.or.iter())).await;
         }
     }
 
@@ -178,6 +187,9 @@ impl Check<'_> {
 
     async fn refused(&mut self, case: &str, acls: Vec<Acl>, resource: ResourceKind) {
         self.setup.set_acls(acls).await;
+        if self.row.refusal != Refusal::Always {
+            self.check_prediction(case, false).await;
+        }
         let (before, names) = (self.state().await, self.names.clone());
         for version in self.row.versions.clone() {
             let response = self.send(&names, version).await;
@@ -199,6 +211,27 @@ impl Check<'_> {
         );
     }
 
+    /// Asks as `thalweg user can` does for the rights of the row, and compares that with the fate of the request.
+    async fn check_prediction(&mut self, case: &str, is_permitted: bool) {
+        let needs = match self.row.or {
+            Some(right) if self.row.is_for_any_topic => vec![right],
+            // The right on the cluster lists groups that it does not describe.
+            Some(right) if self.row.refusal == Refusal::Omission && case == ALTERNATIVE => {
+                vec![right]
+            }
+            _ => self.row.needs.clone(),
+        };
+        let mut can = true;
+        for (operation, resource) in needs {
+            let (user, name) = (USER.to_owned(), self.name(resource).to_owned());
+            let request =
+                native::ExplainAccessRequest { user, host: None, operation, resource, name };
+            can &= self.setup.admin.native(&request).await.unwrap().allowed;
+        }
+        let place = format!("{:?} with {case}: `user can` answers {can}", self.row.kind);
+        self.expect(can == is_permitted, &place);
+    }
+
     /// A forbidden id reveals no name, and a forbidden name reveals neither its id nor its existence.
     async fn check_secrecy(&mut self, version: i16, response: &str, place: &str) {
         if version >= self.row.first_with_id {
@@ -213,6 +246,7 @@ impl Check<'_> {
 
     async fn permitted(&mut self, case: &str, acls: Vec<Acl>) {
         self.setup.set_acls(acls).await;
+        self.check_prediction(case, true).await;
         for version in self.row.versions.clone() {
             // The request may have deleted the topic.
             self.names.id = self.setup.topic(&self.names.topic).await;

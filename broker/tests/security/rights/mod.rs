@@ -1,5 +1,6 @@
 //! Rights: every request with and without its right, and what callers learn.
 
+mod audit;
 mod cases;
 mod http;
 mod kafka_rows;

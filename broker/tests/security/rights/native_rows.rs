@@ -64,6 +64,7 @@ fn records() -> Vec<Row> {
                 topics: vec![n::DeleteRecordsTopic { topic: it.id, partitions }],
             }
         })
+        .or((Delete, Cluster))
         .by_id(),
         native(&[(Describe, Topic)], move |it| compact(it.id, false)).by_id(),
         native(&[(Alter, Topic)], move |it| compact(it.id, true)).by_id(),

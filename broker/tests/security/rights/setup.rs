@@ -16,7 +16,7 @@ use crate::caller::Caller;
 use crate::support::{ADMIN_PASSWORD, Secured};
 
 pub const USER: &str = "billing";
-const PASSWORD: &str = "a password for tests";
+pub const PASSWORD: &str = "a password for tests";
 
 /// The only partition of each topic.
 pub const FIRST: PartitionIndex = PartitionIndex::new(0);

@@ -149,7 +149,7 @@ fn index_agrees_with_a_naive_model() {
                     assert!(model.contains(rule) && question.is_answered_by(rule), "seed {seed}");
                 }
                 if round == 0 {
-                    let found = acls.allows_any(user, address, operation, kind);
+                    let found = acls.allowing_any(user, address, operation, kind).is_some();
                     assert_eq!(found, question.allows_any(&model), "seed {seed}: {question:?}");
                 }
             }

@@ -1,0 +1,101 @@
+//! Describes the changes of topics for the audit log.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::api::audit::{Effect, Intent, listed};
+use crate::api::{Operation, Resource};
+use crate::cluster::{
+    Configs, CreatedTopic, Image, NewTopic, SettingChange, TopicChange, TopicSettings,
+};
+use crate::config::{AppliedDefaults, DescribedSetting, SettingSource};
+
+pub(super) fn creation(topic: &NewTopic) -> Intent {
+    Intent::new(Operation::Create, Resource::Topic(&topic.name), "create the topic".to_owned())
+}
+
+pub(super) fn created(topic: &CreatedTopic, defaults: &AppliedDefaults) -> Effect {
+    let CreatedTopic { partitions, replication_factor, configs, .. } = topic;
+    let shape = format!("partitions={partitions}, replication_factor={replication_factor}");
+    let all = settings(configs, usize::try_from(*replication_factor).unwrap_or(1), defaults);
+    let own = all.values().filter(|setting| setting.source == SettingSource::Topic);
+    let settings = listed(own.map(|setting| format!("{}={:?}", setting.key, setting.value)));
+    Effect::StoredAs(vec![format!("create the topic with {shape} and the settings {settings}")])
+}
+
+pub(super) fn deletion(before: &Image, name: &str) -> Intent {
+    let was = before
+        .topic_named(name)
+        .map(|topic| format!(" (was id={}, partitions={})", topic.id, topic.partitions.len()));
+    let detail = format!("delete the topic{}", was.unwrap_or_default());
+    Intent::new(Operation::Delete, Resource::Topic(name), detail)
+}
+
+pub(super) fn alteration(change: &TopicChange) -> Intent {
+    let mut parts = Vec::new();
+    parts.extend(change.partitions.map(|count| format!("set partitions to {count}")));
+    parts.extend(
+        change.replication_factor.map(|factor| format!("set replication_factor to {factor}")),
+    );
+    let operation = if parts.is_empty() { Operation::AlterConfigs } else { Operation::Alter };
+    parts.extend(change.replaces_configs.then(|| "set all settings to the default".to_owned()));
+    parts.extend(change.configs.iter().map(|(key, change)| match change {
+        SettingChange::Set { value } => format!("set {key} to {value:?}"),
+        SettingChange::Reset => format!("set {key} to the default"),
+        SettingChange::Append { values } => format!("append {values:?} to {key}"),
+        SettingChange::Subtract { values } => format!("subtract {values:?} from {key}"),
+    }));
+    Intent::new(operation, Resource::Topic(&change.name), parts.join("; "))
+}
+
+/// Compares only the parts that the change names: another request may have changed the rest meanwhile.
+pub(super) fn altered(
+    before: &Image,
+    after: &Image,
+    change: &TopicChange,
+    defaults: &AppliedDefaults,
+) -> Effect {
+    let Some((old, new)) = before.topic_named(&change.name).zip(after.topic_named(&change.name))
+    else {
+        return Effect::Stored;
+    };
+    let counts = [
+        ("partitions", change.partitions.is_some(), old.partitions.len(), new.partitions.len()),
+        (
+            "replication_factor",
+            change.replication_factor.is_some(),
+            old.replication_factor(),
+            new.replication_factor(),
+        ),
+    ];
+    let counts = counts.into_iter().filter(|(_, is_named, old, new)| *is_named && old != new);
+    let counts = counts.map(|(name, _, old, new)| format!("set {name} to {new} (was {old})"));
+    let old = settings(&old.configs, old.replication_factor(), defaults);
+    let new = settings(&new.configs, new.replication_factor(), defaults);
+    let is_named = |key: &&str| {
+        change.replaces_configs || change.configs.iter().any(|(named, _)| named == key)
+    };
+    let keys: BTreeSet<&str> = old.keys().chain(new.keys()).copied().filter(is_named).collect();
+    let settings = keys.into_iter().filter_map(|key| {
+        let (old, new) = (shown(old.get(key)), shown(new.get(key)));
+        (old != new).then(|| format!("set {key} to {new} (was {old})"))
+    });
+    Effect::StoredAs(counts.chain(settings).collect())
+}
+
+/// The settings that are in force with this stored configuration, by name.
+fn settings(
+    stored: &Configs,
+    replicas: usize,
+    defaults: &AppliedDefaults,
+) -> BTreeMap<&'static str, DescribedSetting> {
+    let described = TopicSettings::sources_of_stored(stored, replicas, defaults).describe();
+    described.into_iter().map(|setting| (setting.key, setting)).collect()
+}
+
+fn shown(setting: Option<&DescribedSetting>) -> String {
+    match setting {
+        Some(DescribedSetting { value, source: SettingSource::Topic, .. }) => format!("{value:?}"),
+        Some(DescribedSetting { value, .. }) => format!("the default {value:?}"),
+        None => "the default".to_owned(),
+    }
+}

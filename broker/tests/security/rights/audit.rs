@@ -1,0 +1,112 @@
+//! The audit log tells who has changed what, and attempts from changes.
+
+use thalweg_broker::config::AccessMode;
+use thalweg_protocol::Offset;
+use thalweg_protocol::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};
+use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest, ConfigChange};
+
+use super::setup::{FIRST, Setup, commit, create, init};
+
+/// The details of all changes of a resource so far.
+async fn changes(setup: &mut Setup, resource: &str) -> Vec<String> {
+    // Lines are written in order, so the earlier lines are there once this line is.
+    setup.topic("last").await;
+    setup.broker.audited(&[("outcome", "changed"), ("resource", "topic:last")]).await;
+    let lines = setup.broker.audit();
+    let changes =
+        lines.iter().filter(|it| it["outcome"] == "changed" && it["resource"] == resource);
+    changes.map(|line| line["detail"].as_str().unwrap().to_owned()).collect()
+}
+
+fn setting(key: &str, value: Option<&str>) -> ConfigChange {
+    ConfigChange { key: key.to_owned(), value: value.map(str::to_owned) }
+}
+
+#[tokio::test]
+async fn changes_of_a_topic_have_old_and_new_values() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    let id = setup.topic("orders").await;
+    for (value, partitions, validate_only) in [
+        (Some("3600000"), None, false),
+        (Some("3600000"), None, false),
+        (Some("7200000"), None, true),
+        (Some("no number"), None, false),
+        (None, Some(2), false),
+    ] {
+        let (name, configs) = ("orders".to_owned(), vec![setting("retention.ms", value)]);
+        let topics =
+            vec![native::AlterTopic { name, partitions, configs, replication_factor: None }];
+        setup.admin.native(&native::AlterTopicsRequest { topics, validate_only }).await.unwrap();
+    }
+    let partitions =
+        vec![native::DeleteRecordsPartition { partition: FIRST, before: Offset::new(1) }];
+    let topics = vec![native::DeleteRecordsTopic { topic: id, partitions }];
+    setup.admin.native(&native::DeleteRecordsRequest { topics }).await.unwrap();
+    let names = vec!["orders".to_owned()];
+    setup.admin.native(&native::DeleteTopicsRequest { names }).await.unwrap();
+
+    let changes = changes(&mut setup, "topic:orders").await;
+    assert!(changes[0].starts_with("create the topic with partitions=1"), "{changes:?}");
+    let expected = [
+        r#"set retention.ms to "3600000" (was "-1")"#,
+        "set partitions to 2 (was 1)",
+        r#"set retention.ms to the default "604800000" (was "3600000")"#,
+        "set the log start of partition 0 to 1 (was 0)",
+        &format!("delete the topic (was id={id}, partitions=2)"),
+    ];
+    assert_eq!(changes[1..], expected);
+}
+
+#[tokio::test]
+async fn changes_of_the_cluster_have_old_and_new_values() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    for value in [1000, 2000, 2000] {
+        let changes = vec![setting("heal_after_ms", Some(&format!("{value}000")))];
+        setup.admin.native(&native::ClusterSettingsRequest { changes }).await.unwrap();
+        let entity =
+            QuotaEntity { user: Some(QuotaName::Named("ann".to_owned())), client_id: None };
+        let quota =
+            Quota { entity, key: QuotaKey::ProducerByteRate, value: QuotaValue::from_whole(value) };
+        let changes = vec![AccessChange::SetQuota(quota)];
+        setup.admin.native(&AlterAccessRequest { changes, validate_only: false }).await.unwrap();
+    }
+    let changes = changes(&mut setup, "cluster:kafka-cluster").await;
+    let expected = [
+        r#"set heal_after_ms to "2000000" (was "1000000")"#,
+        r#"set producer_byte_rate of user "ann" to 2000 (was 1000)"#,
+    ];
+    assert_eq!(changes[changes.len() - 2..], expected);
+}
+
+#[tokio::test]
+async fn resets_and_aborts_are_changes() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    let topic = setup.topic("orders").await;
+    setup.commit("workers", topic).await;
+    for _ in 0..2 {
+        setup.admin.native(&commit("workers", topic, 1)).await.unwrap();
+    }
+    let pair = setup.begin("payments").await;
+    for _ in 0..2 {
+        setup.admin.native(&init(Some("payments".to_owned()))).await.unwrap();
+    }
+    let resets = changes(&mut setup, "group:workers").await;
+    assert_eq!(resets.len(), 2, "{resets:?}");
+    assert_eq!(resets[1], "set the offset of orders:0 to 1 (was 0)");
+    let aborts = changes(&mut setup, "transactional-id:payments").await;
+    assert_eq!(aborts.len(), 1, "{aborts:?}");
+    assert!(aborts[0].starts_with(&format!("abort the transaction of producer {}", pair.id)));
+}
+
+#[tokio::test]
+async fn repeated_attempts_do_not_flood_the_log() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    setup.topic("orders").await;
+    for _ in 0..50 {
+        assert!(setup.admin.native(&create("orders")).await.unwrap().topics[0].error.is_some());
+    }
+    assert_eq!(changes(&mut setup, "topic:orders").await.len(), 1);
+    let lines = setup.broker.audit();
+    // Each minute adds a line for the first attempt, and a line for the count.
+    assert!(lines.iter().filter(|line| line["resource"] == "topic:orders").count() < 10);
+}
