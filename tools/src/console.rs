@@ -1,15 +1,18 @@
 //! Output: results go to standard output as tables or JSON, messages to standard error.
+//!
+//! Escapes control and bidirectional characters in everything but records and files, so that no command can forget it.
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::task::{Context, Poll};
 
 use serde::Serialize;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::values::printable;
 
 use crate::reader::OutputReader;
 use crate::stderr::note;
 use crate::table::Table;
-use crate::{colour, wrap};
+use crate::{colour, escape, wrap};
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -70,7 +73,7 @@ impl Console {
     }
 
     /// Adds colour codes to the text if colours are on.
-    pub(crate) fn paint(&self, paint: Paint, text: &str) -> String {
+    fn paint(&self, paint: Paint, text: &str) -> String {
         let code = match paint {
             _ if !self.colour => return text.to_owned(),
             Paint::Bold => "1",
@@ -91,8 +94,29 @@ impl Console {
         self.out.write_all(bytes)
     }
 
-    /// Writes a line to standard output, wrapped at the terminal's width.
+    /// Writes text to standard output, wrapped at the terminal's width. Its line ends stay.
     pub(crate) fn line(&mut self, text: &str) -> io::Result<()> {
+        self.wrapped(&escape::lines(text))
+    }
+
+    /// Writes a line with names from clients, whose line ends are escaped, too.
+    pub(crate) fn heading(&mut self, text: &str) -> io::Result<()> {
+        self.wrapped(&printable(text))
+    }
+
+    /// Like [`Self::line`], with a style for the part between `before` and `after`.
+    pub(crate) fn painted_line(
+        &mut self,
+        before: &str,
+        paint: Paint,
+        part: &str,
+        after: &str,
+    ) -> io::Result<()> {
+        let part = self.paint(paint, &escape::lines(part));
+        self.wrapped(&[escape::lines(before), part, escape::lines(after)].concat())
+    }
+
+    fn wrapped(&mut self, text: &str) -> io::Result<()> {
         match self.width {
             Some(width) => writeln!(self.out, "{}", wrap::prose(text, width)),
             None => writeln!(self.out, "{text}"),
@@ -111,9 +135,8 @@ impl Console {
 
     /// Writes a JSON document as one line.
     pub(crate) fn json(&mut self, value: &impl Serialize) -> Result<(), Failure> {
-        serde_json::to_writer(&mut self.out, value).map_err(io::Error::from)?;
-        self.out.write_all(b"\n")?;
-        Ok(())
+        let document = serde_json::to_string(value).map_err(io::Error::from)?;
+        Ok(writeln!(self.out, "{}", escape::json(&document))?)
     }
 
     /// Writes a line to standard error.

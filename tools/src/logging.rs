@@ -3,13 +3,14 @@
 use std::{fmt, io};
 
 use thalweg_broker::config::{LogConfig, LogFormat};
+use thalweg_operations::values::printable;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::{LevelFilter, ParseError, Targets};
 use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::colour;
+use crate::{colour, escape};
 
 /// The modules of `thalweg_broker` whose code lies in other packages, each with the paths under which it logs there.
 const PACKAGES: &[(&str, &[&str])] = &[
@@ -59,13 +60,21 @@ impl<'writer> FormatFields<'writer> for EscapedFields {
     fn format_fields<R: RecordFields>(&self, mut line: Writer<'writer>, fields: R) -> fmt::Result {
         let mut text = String::new();
         DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
-        text.chars().try_for_each(|char| {
-            if char.is_control() {
-                write!(line, "{}", char.escape_debug())
-            } else {
-                line.write_char(char)
-            }
-        })
+        line.write_str(&printable(&text))
+    }
+}
+
+/// Standard error for lines of JSON. The subscriber writes each event with one call.
+struct EscapedJson;
+
+impl io::Write for EscapedJson {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        io::stderr().write_all(escape::json(&String::from_utf8_lossy(event)).as_bytes())?;
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
     }
 }
 
@@ -86,7 +95,7 @@ pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
             registry.with(lines).init();
         }
         LogFormat::Json => {
-            registry.with(lines.json().flatten_event(true)).init();
+            registry.with(lines.with_writer(|| EscapedJson).json().flatten_event(true)).init();
             std::panic::set_hook(Box::new(|panic| tracing::error!("{panic}")));
         }
     }
@@ -105,6 +114,7 @@ pub(crate) fn for_clients(verbose: u8) {
     let library = if verbose == 0 { LevelFilter::ERROR } else { level };
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
+        .fmt_fields(EscapedFields)
         .with_ansi(colour::is_wanted(&io::stderr()))
         .without_time();
     let wanted = Targets::new().with_default(level).with_target("thalweg_client", library);

@@ -19,6 +19,7 @@ mod console;
 mod consume;
 mod context;
 mod demo;
+mod escape;
 mod exit;
 mod find;
 mod group;

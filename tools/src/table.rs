@@ -6,6 +6,8 @@ mod layout;
 
 use std::io::{self, Write};
 
+use thalweg_operations::values::printable;
+
 use self::layout::{Column, Kind, Layout};
 use crate::wrap;
 
@@ -61,18 +63,20 @@ impl Table {
         Self { heads: heads.iter().map(head).collect(), rows: Vec::new() }
     }
 
-    /// Adds a row.
+    /// Adds a row. Control and bidirectional characters are escaped, because any cell may come from a client.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
-        self.rows.push(cells.into_iter().map(|text| Cell { text, short: None }).collect());
+        self.rows.push(
+            cells.into_iter().map(|text| Cell { text: printable(&text), short: None }).collect(),
+        );
     }
 
     /// Gives the last row a shorter text for this column, for narrow terminals.
-    pub(crate) fn shorten(&mut self, column: &str, short: String) {
+    pub(crate) fn shorten(&mut self, column: &str, short: &str) {
         let at = self.heads.iter().position(|head| head.name == column);
         let cell = at.and_then(|at| self.rows.last_mut()?.get_mut(at));
         debug_assert!(cell.is_some(), "there is no column {column}");
         if let Some(cell) = cell {
-            cell.short = Some(short);
+            cell.short = Some(printable(short));
         }
     }
 
@@ -242,7 +246,7 @@ mod tests {
     fn short_texts_stand_where_long_ones_do_not_fit() {
         let mut table = Table::new(&["group", "committed at"]);
         row(&mut table, &["alerts", "2018-02-07T00:00:00.000Z"]);
-        table.shorten("committed at", "3 s ago".to_owned());
+        table.shorten("committed at", "3 s ago");
         assert!(written(&table, Some(40)).contains("2018-02-07T00:00:00.000Z"));
         assert_eq!(written(&table, Some(20)), "        COMMITTED\nGROUP   AT\nalerts  3 s ago\n");
     }

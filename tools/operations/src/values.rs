@@ -35,11 +35,24 @@ pub fn exact(bytes: Option<&[u8]>) -> Option<String> {
     bytes.filter(|bytes| str::from_utf8(bytes).is_err()).map(|bytes| STANDARD.encode(bytes))
 }
 
-/// Escapes the control characters in a name from a client, so that it cannot command a terminal or break a table.
+/// Whether a character commands a terminal, ends a line, reorders the text around it, or cannot be seen.
+pub fn is_invisible(character: char) -> bool {
+    character.is_control()
+        || matches!(
+            character,
+            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}'
+        )
+}
+
+/// Escapes the [invisible](is_invisible) characters in a client's text, so that it cannot command a terminal or forge a line.
 pub fn printable(text: &str) -> String {
-    let mut printable = String::new();
+    let mut printable = String::with_capacity(text.len());
     for char in text.chars() {
-        if char.is_control() { printable.extend(char.escape_debug()) } else { printable.push(char) }
+        if is_invisible(char) {
+            printable.extend(char.escape_debug())
+        } else {
+            printable.push(char)
+        }
     }
     printable
 }

@@ -7,7 +7,6 @@ use clap::{Args, Subcommand};
 use thalweg_client::access::{Acl, AclFilter, Operation, PatternFilter, WILDCARD};
 use thalweg_operations::access::{self, pattern, shown};
 use thalweg_operations::failure::Failure;
-use thalweg_operations::values;
 
 use super::change::{noted, print_acls};
 use super::resources::Resources;
@@ -150,7 +149,7 @@ impl ListArgs {
             let name = it.typed_name();
             let cells: [&str; 6] =
                 [&it.user, it.permission, it.operation, it.resource, &name, &it.host];
-            table.row(cells.map(values::printable));
+            table.row(cells.map(str::to_owned));
         }
         Ok(console.table(&table)?)
     }

@@ -4,7 +4,6 @@ use clap::{Args, Subcommand};
 use thalweg_client::access::{Quota, QuotaEntity, QuotaKey, QuotaValue};
 use thalweg_operations::access::{self, Limit, ShownQuota, byte_rate, quota_in_words};
 use thalweg_operations::failure::Failure;
-use thalweg_operations::values;
 
 use super::change::noted;
 use crate::connect::Connect;
@@ -132,8 +131,7 @@ async fn list(connect: &Connect, console: &mut Console) -> Result<(), Failure> {
     }
     let mut table = Table::new(&["user", "client id", "limit"]);
     for (quota, it) in quotas.iter().zip(shown(&quotas)) {
-        let [user, client_id] =
-            [it.user, it.client_id].map(|it| values::printable(it.unwrap_or("")));
+        let [user, client_id] = [it.user, it.client_id].map(|it| it.unwrap_or("").to_owned());
         table.row([user, client_id, quota_in_words(quota)]);
     }
     Ok(console.table(&table)?)

@@ -2,7 +2,6 @@
 
 use thalweg_operations::access;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::values;
 
 use crate::connect::Connect;
 use crate::console::Console;
@@ -19,8 +18,7 @@ pub(super) async fn run(connect: &Connect, console: &mut Console) -> Result<(), 
     }
     let mut table = Table::new(&["user", "login", "~roles"]);
     for user in &users {
-        let cells = [user.user.clone(), user.login(), user.roles.join("; ")];
-        table.row(cells.map(|cell| values::printable(&cell)));
+        table.row([user.user.clone(), user.login(), user.roles.join("; ")]);
     }
     Ok(console.table(&table)?)
 }

@@ -106,11 +106,11 @@ fn present(args: &WorkloadArgs, reports: &[Report], console: &mut Console) -> Re
         if args.rates.len() > 1 {
             console.table(&table(&curves))?;
             if let Some(error) = reports.iter().find_map(|report| report.first_error.as_ref()) {
-                console.line(&console.paint(Paint::Red, &format!("first error: {error}")))?;
+                console.painted_line("", Paint::Red, &format!("first error: {error}"), "")?;
             }
             console.line("")?;
             console.line(&format!("latency {}", last.latency_of))?;
-            console.line(&console.paint(Paint::Dim, &machine_line(&last.machine)))?;
+            console.painted_line("", Paint::Dim, &machine_line(&last.machine), "")?;
         } else {
             show(console, last)?;
         }

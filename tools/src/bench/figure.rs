@@ -58,6 +58,5 @@ pub(super) fn show_figures<'a>(
         table.row([figure.what.clone(), figure.formatted(), figure.unit.to_owned() + &aim]);
     }
     console.table(&table)?;
-    let line = console.paint(Paint::Dim, &machine_line(machine));
-    console.line(&line)
+    console.painted_line("", Paint::Dim, &machine_line(machine), "")
 }

@@ -51,8 +51,7 @@ pub(super) fn show(console: &mut Console, report: &Report) -> io::Result<()> {
     }
     console.table(&table)?;
     if let Some(error) = &report.first_error {
-        let text = console.paint(Paint::Red, &format!("first error: {error}"));
-        console.line(&text)?;
+        console.painted_line("", Paint::Red, &format!("first error: {error}"), "")?;
     }
     console.line("")?;
     if let Some(control) = &report.control {
@@ -62,8 +61,7 @@ pub(super) fn show(console: &mut Console, report: &Report) -> io::Result<()> {
         let megabytes = decimals(fresh.bytes_per_second / 1e6);
         console.line(&format!("{}: {megabytes} MB/s", fresh.what))?;
     }
-    let line = console.paint(Paint::Dim, &machine_line(&report.machine));
-    console.line(&line)
+    console.painted_line("", Paint::Dim, &machine_line(&report.machine), "")
 }
 
 type Percentile = fn(&Percentiles) -> f64;

@@ -39,7 +39,7 @@ impl BrokerArgs {
         }
         let mut table = Table::new(&["setting", "from", "~value"]);
         for it in broker.settings.iter().filter(|it| self.all || !it.is_default()) {
-            table.row([it.key.clone(), it.source.clone(), values::printable(&it.readable_value())]);
+            table.row([it.key.clone(), it.source.clone(), it.readable_value()]);
         }
         console.line("")?;
         Ok(console.table(&table)?)

@@ -18,10 +18,9 @@ pub(super) fn title(
     if console.is_json() {
         return Ok(());
     }
-    let text = console.paint(Paint::Bold, "Thalweg demo");
     let events = grouped(events.len() as u64);
-    Ok(console.line(&format!(
-        "\n{text}: {events} real earthquakes from {networks} networks, one broker, and a kill in the middle\n"
+    Ok(console.painted_line("\n", Paint::Bold, "Thalweg demo", &format!(
+        ": {events} real earthquakes from {networks} networks, one broker, and a kill in the middle\n"
     ))?)
 }
 
@@ -36,8 +35,12 @@ pub(super) fn step(
         return Ok(());
     }
     let blank = if number > 1 { "\n" } else { "" };
-    let name = console.paint(Paint::Bold, name);
-    console.line(&format!("{blank}  {number}  {name}: {text}"))?;
+    console.painted_line(
+        &format!("{blank}  {number}  "),
+        Paint::Bold,
+        name,
+        &format!(": {text}"),
+    )?;
     Ok(console.flush()?)
 }
 
@@ -46,8 +49,7 @@ pub(super) fn detail(console: &mut Console, name: &str, text: &str) -> Result<()
     if console.is_json() {
         return Ok(());
     }
-    let name = console.paint(Paint::Dim, &format!("{name:<12}"));
-    console.line(&format!("     {name} {text}"))?;
+    console.painted_line("     ", Paint::Dim, &format!("{name:<12}"), &format!(" {text}"))?;
     Ok(console.flush()?)
 }
 
@@ -56,8 +58,7 @@ pub(super) fn good(console: &mut Console, text: &str) -> Result<(), Failure> {
     if console.is_json() {
         return Ok(());
     }
-    let mark = console.paint(Paint::Green, "✓");
-    Ok(console.line(&format!("     {mark} {text}"))?)
+    Ok(console.painted_line("     ", Paint::Green, "✓", &format!(" {text}"))?)
 }
 
 /// Prints the statement if there are no errors, else the errors.

@@ -36,13 +36,11 @@ pub(super) fn conclude(
     if console.is_json() {
         console.json(summary)?;
     } else if summary.complaints.is_empty() {
-        let done =
-            console.paint(Paint::Green, "Nothing lost, nothing stored twice, nothing out of order");
-        console.line(&format!("\n{done}: done in {time}.\n"))?;
+        let done = "Nothing lost, nothing stored twice, nothing out of order";
+        console.painted_line("\n", Paint::Green, done, &format!(": done in {time}.\n"))?;
     } else {
         for complaint in &summary.complaints {
-            let mark = console.paint(Paint::Red, "✗");
-            console.line(&format!("     {mark} {complaint}"))?;
+            console.painted_line("     ", Paint::Red, "✗", &format!(" {complaint}"))?;
         }
     }
     if summary.complaints.is_empty() {

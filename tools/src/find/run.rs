@@ -109,8 +109,7 @@ impl FindArgs {
             let record = &JsonRecord::new(&hit.record, decoded, self.encoding);
             return console.json(&Line::Hit { record, groups: hit.groups.as_deref() });
         }
-        let heading = console.paint(Paint::Bold, &text::heading(hit));
-        writeln!(console.out(), "{heading}")?;
+        console.painted_line("", Paint::Bold, &text::heading(hit), "")?;
         for (label, text) in text::details(hit, decoded, self.encoding) {
             writeln!(console.out(), "  {label:<7}{text}")?;
         }

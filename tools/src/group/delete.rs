@@ -53,7 +53,7 @@ impl DeleteArgs {
         if console.is_json() {
             return console.json(&done);
         }
-        Ok(console.line(&format!("deleted group {}", self.group))?)
+        Ok(console.heading(&format!("deleted group {}", self.group))?)
     }
 }
 
@@ -69,6 +69,6 @@ impl DeleteOffsetsArgs {
         if console.is_json() {
             return console.json(&done);
         }
-        Ok(console.line(&format!("deleted {what}"))?)
+        Ok(console.heading(&format!("deleted {what}"))?)
     }
 }

@@ -74,7 +74,7 @@ fn print(
     diagnosed: &Diagnosed,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    console.line(&format!(
+    console.heading(&format!(
         "group {}   {}   kind {}   assignor {}   epoch {}",
         group.group,
         groups::state(group.state),
@@ -94,7 +94,8 @@ fn print(
         console.line("")?;
     }
     console.table(&partitions(group, diagnosed, &names))?;
-    console.line(&format!("\n{}\n{}.", Lag::of(group), diagnosed.diagnosis))?;
+    console.line(&format!("\n{}", Lag::of(group)))?;
+    console.heading(&format!("{}.", diagnosed.diagnosis))?;
     if let Some(advice) = diagnosed.advice() {
         console.line(advice)?;
     }
@@ -131,7 +132,7 @@ fn partitions(group: &DescribedGroup, diagnosed: &Diagnosed, names: &Names) -> T
             timestamp::print(it.commit_time),
             notes.join("; "),
         ]);
-        table.shorten("committed at", ago(it.commit_time));
+        table.shorten("committed at", &ago(it.commit_time));
     }
     table
 }

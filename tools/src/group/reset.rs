@@ -130,7 +130,7 @@ impl ResetArgs {
             if !plan.members.is_empty() {
                 console.note(&format!(
                     "but not while the group has members, as it has now: {}",
-                    groups::listed(&plan.members)
+                    values::printable(&groups::listed(&plan.members))
                 ));
             }
         }

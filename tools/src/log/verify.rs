@@ -293,17 +293,15 @@ fn table(findings: &Findings, console: &mut Console) -> Result<(), Failure> {
         console.line("")?;
     }
     for note in &findings.notes {
-        let mark = console.paint(Paint::Dim, "note   ");
-        console.line(&format!("{mark} {}", note.text()))?;
+        console.painted_line("", Paint::Dim, "note   ", &format!(" {}", note.text()))?;
     }
     for damage in &findings.damages {
-        let mark = console.paint(Paint::Red, "DAMAGED");
-        console.line(&format!("{mark} {}", damage.text()))?;
+        console.painted_line("", Paint::Red, "DAMAGED", &format!(" {}", damage.text()))?;
     }
     let (files, size) = (values::grouped(findings.files), values::size(findings.bytes));
     if findings.damages.is_empty() {
-        let good = console.paint(Paint::Green, "no damage found");
-        console.line(&format!("checked {files} files, {size}: {good}"))?;
+        let checked = format!("checked {files} files, {size}: ");
+        console.painted_line(&checked, Paint::Green, "no damage found", "")?;
     }
     Ok(console.flush()?)
 }

@@ -6,7 +6,6 @@ use thalweg_client::{BrokerSecurity, SecurityStatus, TimestampMs};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::{self, Failure};
 use thalweg_operations::timestamp;
-use thalweg_operations::values::printable;
 
 use crate::connect::Connect;
 use crate::console::Console;
@@ -187,7 +186,7 @@ fn listener_table(statuses: &[&SecurityStatus]) -> Table {
                 day,
                 &it.logins.join(", "),
             ];
-            table.row(cells.map(printable));
+            table.row(cells.map(str::to_owned));
         }
     }
     table
@@ -200,9 +199,9 @@ fn client_table(statuses: &[&SecurityStatus]) -> Table {
         for it in &status.clients {
             table.row([
                 status.broker.to_string(),
-                printable(&it.host),
-                printable(&it.client_name),
-                printable(&it.user),
+                it.host.clone(),
+                it.client_name.clone(),
+                it.user.clone(),
                 if it.tls { "yes" } else { "no" }.to_owned(),
                 it.connections.to_string(),
                 timestamp::print(it.last_seen),
@@ -219,9 +218,9 @@ fn denial_table(statuses: &[&SecurityStatus]) -> Table {
         for it in &status.denials {
             table.row([
                 status.broker.to_string(),
-                printable(&it.user),
-                printable(&it.operation),
-                printable(&it.resource),
+                it.user.clone(),
+                it.operation.clone(),
+                it.resource.clone(),
                 it.count.to_string(),
                 timestamp::print(it.last_seen),
             ]);

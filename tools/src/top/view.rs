@@ -128,7 +128,7 @@ fn route_line(model: &Model) -> Line<'static> {
     };
     let filter =
         if model.filter.is_empty() { String::new() } else { format!("   filter {}", model.filter) };
-    Line::from(format!("{name}{filter}"))
+    Line::from(values::printable(&format!("{name}{filter}")))
 }
 
 fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &mut Frame<'_>) {
@@ -191,10 +191,11 @@ fn aligned(text: &str, is_number: bool, room: usize) -> Cell<'static> {
     Cell::from(if is_number { line.right_aligned() } else { line })
 }
 
-/// Shortens a text that does not fit, and marks it as shortened.
+/// Escapes a text, and shortens it with a mark if it does not fit.
 fn cut(text: &str, room: usize) -> String {
+    let text = values::printable(text);
     if text.chars().count() <= room || room == 0 {
-        return text.to_owned();
+        return text;
     }
     text.chars().take(room - 1).chain(['…']).collect()
 }

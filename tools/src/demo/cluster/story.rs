@@ -156,10 +156,15 @@ fn title(console: &mut Console, events: usize) -> Result<(), Failure> {
     if console.is_json() {
         return Ok(());
     }
-    let (text, events) = (console.paint(Paint::Bold, "Thalweg demo"), grouped(events as u64));
-    Ok(console.line(&format!(
-        "\n{text}: {events} real earthquakes, over and over, through three brokers whose leaders fail\n"
-    ))?)
+    let events = grouped(events as u64);
+    Ok(console.painted_line(
+        "\n",
+        Paint::Bold,
+        "Thalweg demo",
+        &format!(
+            ": {events} real earthquakes, over and over, through three brokers whose leaders fail\n"
+        ),
+    )?)
 }
 
 fn show_fault(console: &mut Console, number: u32, outcome: &Outcome) -> Result<(), Failure> {
@@ -189,16 +194,12 @@ fn conclude(console: &mut Console, summary: &Summary, started: Started) -> Resul
         let paint = if is_good { Paint::Green } else { Paint::Red };
         let result =
             format!("lost {}, duplicated {}", count(summary.lost), count(summary.duplicated));
-        console.line(&format!(
-            "\nacknowledged {}, read back {}, {}, longest gap {gap}: done in {}.\n",
-            count(summary.acknowledged),
-            count(summary.read_back),
-            console.paint(paint, &result),
-            values::time(started.elapsed()),
-        ))?;
+        let (acknowledged, read_back) = (count(summary.acknowledged), count(summary.read_back));
+        let before = format!("\nacknowledged {acknowledged}, read back {read_back}, ");
+        let after = format!(", longest gap {gap}: done in {}.\n", values::time(started.elapsed()));
+        console.painted_line(&before, paint, &result, &after)?;
         for complaint in &summary.complaints {
-            let mark = console.paint(Paint::Red, "✗");
-            console.line(&format!("     {mark} {complaint}"))?;
+            console.painted_line("     ", Paint::Red, "✗", &format!(" {complaint}"))?;
         }
     }
     if is_good {

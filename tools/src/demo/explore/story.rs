@@ -90,11 +90,9 @@ fn introduce(console: &mut Console, brokers: &[Broker; 3]) -> Result<(), Failure
         console.json(&Running { console: url, brokers: brokers.collect() })?;
         return Ok(console.flush()?);
     }
-    let (title, link) =
-        (console.paint(Paint::Bold, "Thalweg demo"), console.paint(Paint::Bold, &url));
-    console.line(&format!(
-        "\n{title}: three brokers, and a week of real earthquakes every minute\n\n  Open {link}\n"
-    ))?;
+    let about = ": three brokers, and a week of real earthquakes every minute\n";
+    console.painted_line("\n", Paint::Bold, "Thalweg demo", about)?;
+    console.painted_line("  Open ", Paint::Bold, &url, "\n")?;
     detail(console, "lag", "see why the group `archive` falls behind")?;
     detail(console, "search", "find the key uw61345682 in `earthquakes`, and who has read it")?;
     detail(console, "reset", "let the group `weekly-report` read its records again")?;

@@ -1,5 +1,7 @@
 //! Users with their roles and ACLs, and what the brokers then allow.
 
+use thalweg_harness::run;
+
 use super::Secured;
 
 #[test]
@@ -80,6 +82,59 @@ fn blocked_and_removed_users_get_nothing() {
     secured.run("user remove ada --yes").good();
     secured.run_as("ada", "topic list").failed(1, &["refused the login"]);
     assert_eq!(secured.run("acl list --output json").good().stdout, "[]\n");
+}
+
+#[test]
+fn block_and_denials_outlast_their_user() {
+    let secured = Secured::start();
+    secured.run("acl add * read --topic prices").good();
+    for (user, denial, warning) in [
+        ("ada", "user block ada", "user unblock ada"),
+        ("bob", "acl add bob read --topic prices --deny", "acl list bob"),
+    ] {
+        secured.add(user, "--write orders");
+        secured.run(denial).good();
+        let removed = secured.run(&format!("user remove {user} --yes")).good();
+        assert!(
+            removed.stderr.contains(warning) && !removed.stdout.contains("deny"),
+            "{removed:?}"
+        );
+        secured.run(&format!("user can {user} read prices")).failed(1, &[]);
+        secured.run(&format!("user can {user} write orders")).failed(1, &[]);
+        secured.run(&format!("user remove {user} --yes")).failed(1, &[warning]);
+    }
+    secured.run("user unblock ada").good();
+    secured.run("user can ada read prices").good();
+}
+
+#[test]
+fn missing_right_is_not_taken_for_a_silent_broker() {
+    let secured = Secured::start();
+    secured.add("guest", "");
+    secured.run_as("guest", "cluster stray").failed(1, &["lacks the right"]);
+}
+
+#[test]
+fn names_of_clients_do_not_command_the_terminal() {
+    let secured = Secured::start();
+    secured.run("topic create orders").good();
+    secured.run("produce orders").good();
+    let group = "a\u{1b}[2J\u{9b}\u{202e}\nforged";
+    let run_with_group = |line| run(secured.command(line).arg(group), b"");
+    let missing = run_with_group("group describe");
+    let consumed = run_with_group("consume orders --from beginning --group").good();
+    let described = run_with_group("group describe").good();
+    let (listed, as_json) =
+        (secured.run("group list").good(), secured.run("group list --output json").good());
+    assert!(listed.stdout.contains(r"a\u{1b}[2J\u{9b}\u{202e}\nforged"), "{listed:?}");
+    assert!(as_json.json().to_string().contains("\u{9b}\u{202e}"), "{as_json:?}");
+    for ran in [missing, consumed, described, listed, as_json] {
+        assert!(!ran.stdout.contains("\nforged"), "{ran:?}");
+        assert!(
+            !format!("{}{}", ran.stdout, ran.stderr).contains(['\u{1b}', '\u{9b}', '\u{202e}']),
+            "{ran:?}"
+        );
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use thalweg_operations::monitor::Rate;
-use thalweg_operations::values;
+use thalweg_operations::values::{self, is_invisible};
 
 /// Stands for a figure that is not known.
 pub(super) const UNKNOWN: &str = "–";
@@ -29,14 +29,6 @@ pub(super) fn plain_name(text: &str) -> String {
     let shown =
         |it: char| if is_invisible(it) { it.escape_default().to_string() } else { it.into() };
     text.chars().map(shown).collect()
-}
-
-fn is_invisible(character: char) -> bool {
-    character.is_control()
-        || matches!(
-            character,
-            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}'
-        )
 }
 
 /// A message that the command line also prints. Its line breaks stay, and parts between backticks are set as code.
