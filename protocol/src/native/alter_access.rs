@@ -40,7 +40,7 @@ pub enum AccessChange {
         /// Its new password, in UTF-8.
         password: Secret,
     },
-    /// Removes a user's password, ACLs and quotas.
+    /// Removes a user's password, quotas and allowing ACLs. Its denials stay.
     RemoveUser {
         /// Its name.
         user: String,
