@@ -90,7 +90,9 @@ fn group_page_shows_partitions_of_members() {
     top.until("topics", |screen| screen.contains("quakes"));
     top.press("2");
     top.until("two members", |screen| {
-        screen.lines().any(|line| line.starts_with("readers") && line.contains("stable  "))
+        screen
+            .lines()
+            .any(|line| line.starts_with("readers") && line.split_whitespace().nth(2) == Some("2"))
     });
     top.press("\r");
     let owned = |screen: &str, name: &str| {
