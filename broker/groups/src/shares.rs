@@ -10,8 +10,6 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use crate::record::Name;
-
 /// The things of which each user has a share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ShareKind {
@@ -29,7 +27,7 @@ pub trait OtherShards: Sync {
 /// The numbers of groups or transactional ids with a creator in one shard.
 #[derive(Clone, Debug, Default)]
 pub struct UserCounts {
-    by_user: HashMap<Name, usize>,
+    by_user: HashMap<Arc<str>, usize>,
     total: usize,
 }
 
@@ -43,7 +41,7 @@ impl UserCounts {
     }
 
     /// Returns the user's name as it is known already: each record has a copy of its own.
-    fn add(&mut self, user: Name) -> Name {
+    fn add(&mut self, user: Arc<str>) -> Arc<str> {
         self.total += 1;
         let entry = self.by_user.entry(user);
         let known = Arc::clone(entry.key());
@@ -65,7 +63,7 @@ impl UserCounts {
 #[derive(Debug)]
 pub(crate) struct Creators {
     kind: ShareKind,
-    by_name: BTreeMap<Name, Name>,
+    by_name: BTreeMap<Arc<str>, Arc<str>>,
     counts: UserCounts,
 }
 
@@ -74,7 +72,7 @@ impl Creators {
         Self { kind, by_name: BTreeMap::new(), counts: UserCounts::default() }
     }
 
-    pub(crate) fn of(&self, name: &str) -> Option<&Name> {
+    pub(crate) fn of(&self, name: &str) -> Option<&Arc<str>> {
         self.by_name.get(name)
     }
 
@@ -83,12 +81,12 @@ impl Creators {
     }
 
     /// Each group or id with its creator, by name.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (Name, Name)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Arc<str>, Arc<str>)> {
         self.by_name.iter().map(|(name, user)| (Arc::clone(name), Arc::clone(user)))
     }
 
     /// Applies a record, both live and when loading.
-    pub(crate) fn replay(&mut self, name: Name, user: Option<Name>) {
+    pub(crate) fn replay(&mut self, name: Arc<str>, user: Option<Arc<str>>) {
         if let Some(earlier) = self.by_name.remove(&name) {
             self.counts.subtract(&earlier);
         }

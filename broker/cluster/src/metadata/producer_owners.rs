@@ -8,8 +8,6 @@ use std::sync::Arc;
 
 use thalweg_protocol::ProducerId;
 
-use super::record::ProducerIdsGranted;
-
 /// The number of ranges that are remembered. A user needs one for each start of a broker at which
 /// it starts producers, and another for every thousand producers.
 const RANGES_MAX: usize = 10_000;
@@ -41,8 +39,7 @@ impl ProducerOwners {
     }
 
     /// Adds a range that begins at or above [`end`](Self::end).
-    pub(super) fn grant(&mut self, record: &ProducerIdsGranted) {
-        let (first, end, user) = (record.first, record.end, record.user.as_str());
+    pub(super) fn grant(&mut self, user: &str, first: ProducerId, end: ProducerId) {
         let ranges = Arc::make_mut(&mut self.ranges);
         match ranges.last_mut() {
             Some(last) if last.end == first && *last.user == *user => last.end = end,
@@ -55,13 +52,9 @@ impl ProducerOwners {
         }
     }
 
-    /// The records that lead to this state.
-    pub(super) fn to_records(&self) -> impl Iterator<Item = ProducerIdsGranted> {
-        self.ranges.iter().map(|range| ProducerIdsGranted {
-            user: range.user.to_string(),
-            first: range.first,
-            end: range.end,
-        })
+    /// The user, the first id and the end of each range.
+    pub(super) fn ranges(&self) -> impl Iterator<Item = (&str, ProducerId, ProducerId)> {
+        self.ranges.iter().map(|range| (&*range.user, range.first, range.end))
     }
 }
 
@@ -82,7 +75,7 @@ mod tests {
 
     fn grant(owners: &mut ProducerOwners, user: &str, first: i64, end: i64) {
         let (first, end) = (ProducerId::new(first), ProducerId::new(end));
-        owners.grant(&ProducerIdsGranted { user: user.to_owned(), first, end });
+        owners.grant(user, first, end);
     }
 
     #[test]
@@ -94,7 +87,7 @@ mod tests {
         let found: String =
             (-1..9).map(|id| owners.owner(ProducerId::new(id)).unwrap_or("-")).collect();
         assert_eq!(found, "---aaab-b-");
-        assert_eq!(owners.to_records().count(), 3, "adjacent ranges of a user are merged");
+        assert_eq!(owners.ranges().count(), 3, "adjacent ranges of a user are merged");
     }
 
     #[test]
@@ -106,6 +99,6 @@ mod tests {
         }
         let found = [0, 2, 4].map(|id| owners.owner(ProducerId::new(id)));
         assert_eq!(found, [Some("modest"), None, Some("greedy")]);
-        assert_eq!(owners.to_records().count(), RANGES_MAX);
+        assert_eq!(owners.ranges().count(), RANGES_MAX);
     }
 }

@@ -423,7 +423,7 @@ impl Image {
         if first < self.producer_owners.end() || end <= first || end > self.producer_next {
             return Err(ReplayError::ProducerGrant { first, end });
         }
-        self.producer_owners.grant(record);
+        self.producer_owners.grant(&record.user, first, end);
         Ok(())
     }
 

@@ -8,9 +8,9 @@ use thalweg_protocol::{BrokerId, ProducerId};
 use super::image::{Image, Topic};
 use super::record::{
     AclsChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated,
-    ClusterRecovered, CredentialsChanged, DrainChanged, ProducerIdsReserved, QuotaChanged, Record,
-    RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged, TopicCreated, TopicsGone,
-    VotersChanged, VotersChosen,
+    ClusterRecovered, CredentialsChanged, DrainChanged, ProducerIdsGranted, ProducerIdsReserved,
+    QuotaChanged, Record, RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged,
+    TopicCreated, TopicsGone, VotersChanged, VotersChosen,
 };
 use super::voters::Voters;
 use crate::access::Access;
@@ -61,7 +61,9 @@ impl Image {
             let (broker, next) = (BrokerId::NONE, self.producer_next);
             records.push(ProducerIdsReserved { broker, next }.into());
         }
-        records.extend(self.producer_owners.to_records().map(Record::from));
+        records.extend(self.producer_owners.ranges().map(|(user, first, end)| {
+            ProducerIdsGranted { user: user.to_owned(), first, end }.into()
+        }));
         records.extend(access_records(&self.access));
         records
     }
