@@ -8,6 +8,8 @@ use serde_json::Value;
 use thalweg_client::{FoundRecord, RecordFilter};
 use thalweg_schemas::{DecodeError, Decoded, Decoder};
 
+use super::request::FindRequest;
+
 /// The records that might be hits, but could not be decoded.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Undecoded {
