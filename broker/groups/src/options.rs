@@ -1,13 +1,13 @@
 //! Limits for groups, and the context in which requests are processed.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::config::GroupsConfig;
 use thalweg_base::{Millis, Monotonic};
 use thalweg_protocol::{Offset, TimestampMs, TopicId, TopicPartition};
 
-use crate::record::Name;
 use crate::shares::OtherShards;
 
 /// Limits and defaults for groups.
@@ -137,7 +137,7 @@ pub struct GroupContext<'a> {
     /// The parts that users have in those groups and ids; `None` if there are no other shards.
     pub other_shards: Option<&'a dyn OtherShards>,
     /// The user for whom a new group or id counts. The shard sets it for a request that names its user.
-    pub user: Option<&'a Name>,
+    pub user: Option<&'a Arc<str>>,
     /// Whether the controller has confirmed recently that this broker's metadata is current.
     pub has_current_lease: bool,
     /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release reads these records.

@@ -1,5 +1,6 @@
 //! Requests to a shard and their responses, independent of the wire protocol.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,7 +13,6 @@ use crate::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup,
 use crate::client_info::ClientInfo;
 use crate::error::GroupError;
 use crate::kind::GroupKind;
-use crate::record::Name;
 use crate::transaction::{
     Confirmation, ConnectionNumber, DescribedTransaction, Outcome, TransactionFilter,
     TransactionRequest,
@@ -308,7 +308,7 @@ pub enum Request {
     AbortOrphan(ProducerId, TransactionNumber),
     /// A request of this user. Its group or transactional id counts for the user, unless it counts
     /// for another user already.
-    OfUser(Name, Box<Self>),
+    OfUser(Arc<str>, Box<Self>),
 }
 
 impl Request {
