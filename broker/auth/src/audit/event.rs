@@ -114,6 +114,11 @@ impl Entry {
         Self { detail: detail.to_owned(), ..self }
     }
 
+    /// The entry without the fields in which similar events differ. Each start of a job may have another client id.
+    pub(super) fn of_resource(&self) -> Self {
+        Self { client_id: String::new(), ..self.clone().with_detail("") }
+    }
+
     /// The entry without the fields that a client can vary at will.
     pub(super) fn of_principal(&self) -> Self {
         let (principal, request) = (&self.principal, &self.request);

@@ -58,7 +58,7 @@ impl Repeats {
             Counting::Never => Seen::First,
             Counting::Equal => tallies.count(entry, entry, 1),
             Counting::Similar => {
-                match tallies.count(&entry.clone().with_detail(""), entry, SIMILAR_LINES_MAX) {
+                match tallies.count(&entry.of_resource(), entry, SIMILAR_LINES_MAX) {
                     Seen::Surplus => {
                         self.by_principal.count(&entry.of_principal(), entry, SIMILAR_LINES_MAX)
                     }

@@ -107,8 +107,9 @@ fn repeats_are_counted_but_changes_are_not() {
 fn similar_changes_end_in_a_count_with_the_latest() {
     let fixture = Fixture::new();
     for offset in 0..100 {
+        let text = &offset.to_string();
         let event =
-            AuditEvent { detail: &offset.to_string(), ..AuditEvent::new(AuditOutcome::Changed) };
+            AuditEvent { detail: text, client_id: text, ..AuditEvent::new(AuditOutcome::Changed) };
         fixture.audit.record_counted(&event, Counting::Similar);
     }
     let lines = fixture.lines();
