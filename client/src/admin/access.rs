@@ -51,6 +51,9 @@ pub struct BrokerSecurity {
     pub status: Result<SecurityStatusResponse, CallError>,
 }
 
+/// Brokers that support this metadata version know the groups of tokens.
+const GROUPS_SINCE: u16 = 5;
+
 impl Admin {
     /// The users that have a password. Users of certificates and tokens appear only in ACLs.
     pub async fn list_users(&self) -> Result<Vec<DescribedUser>, AdminError> {
@@ -101,11 +104,30 @@ impl Admin {
         name: &str,
         host: Option<IpAddr>,
     ) -> Result<ExplainAccessResponse, AdminError> {
+        let operation_name = "check a right";
+        // An earlier release would take all lines for the name of one user.
+        if !groups.is_empty()
+            && let Some(older) = self
+                .describe_cluster()
+                .await?
+                .brokers
+                .iter()
+                .find(|it| it.metadata_version_max < GROUPS_SINCE)
+        {
+            return Err(AdminError::Refused {
+                operation: operation_name.to_owned(),
+                code: ErrorCode::UnsupportedVersion,
+                message: format!(
+                    "broker {} runs a release that knows no groups of tokens; upgrade it",
+                    older.id
+                ),
+            });
+        }
         let mut lines = vec![user.to_owned()];
         lines.extend(groups.iter().map(|group| format!("{TOKEN_GROUP_PREFIX}{group}")));
         let (user, name, host) = (lines.join("\n"), name.to_owned(), host.map(|it| it.to_string()));
         let request = ExplainAccessRequest { user, host, operation, resource, name };
-        self.router.ask_cluster("check a right", self.any(), &request, |it, _| Ok(it)).await
+        self.router.ask_cluster(operation_name, self.any(), &request, |it, _| Ok(it)).await
     }
 
     /// Changes users, ACLs and quotas: in order, all together or not at all. Then waits up to five

@@ -3,7 +3,9 @@
 use clap::ValueEnum;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, WILDCARD};
+use thalweg_client::access::{
+    Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, TOKEN_GROUP_PREFIX, WILDCARD,
+};
 use thalweg_client::{AccessChange, Admin};
 
 use super::alter::alter;
@@ -100,7 +102,13 @@ pub async fn set_quotas(
         return Err(Failure::usage("name at least one limit"));
     }
     quotas.iter().try_for_each(Quota::check).map_err(|error| Failure::usage(error.to_string()))?;
-    alter(admin, quotas.iter().cloned().map(AccessChange::SetQuota).collect(), quotas).await
+    let mut set =
+        alter(admin, quotas.iter().cloned().map(AccessChange::SetQuota).collect(), quotas).await?;
+    if matches!(&entity.user, Some(QuotaName::Named(user)) if user.starts_with(TOKEN_GROUP_PREFIX))
+    {
+        set.warnings.push("quotas apply to users, not to the groups in their tokens".to_owned());
+    }
+    Ok(set)
 }
 
 /// Removes the limits in `only`, or all limits if it is empty.

@@ -155,11 +155,13 @@ pub async fn remove_user(admin: &Admin, user: &str) -> Changed {
     check_changeable(user)?;
     let mut acls = admin.list_acls(AclFilter::of_user(user)).await?;
     let lasting = lasting_denials(user, &acls);
-    acls.retain(|acl| acl.permission == Permission::Allow);
-    match (
-        alter(admin, vec![AccessChange::RemoveUser { user: user.to_owned() }], acls).await,
-        lasting,
-    ) {
+    // A controller of release 0.2.0 removes the denials with their user.
+    let denials =
+        acls.extract_if(.., |acl| acl.permission == Permission::Deny).map(AccessChange::AddAcl);
+    let changes = std::iter::once(AccessChange::RemoveUser { user: user.to_owned() })
+        .chain(denials)
+        .collect();
+    match (alter(admin, changes, acls).await, lasting) {
         (Ok(mut removed), lasting) => {
             removed.warnings.extend(lasting);
             Ok(removed)
