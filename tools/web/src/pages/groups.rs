@@ -122,7 +122,7 @@ fn statuses(selected: Option<Status>) -> Markup {
     }
 }
 
-pub(super) fn no_groups(viewer: &Viewer) -> Markup {
+fn no_groups(viewer: &Viewer) -> Markup {
     let hint = html! {
         p { "A group appears when its first consumer starts:" }
         (CommandLine::new("consume", "orders").option("--group", "billing").markup(viewer))

@@ -166,7 +166,10 @@ fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
 
 fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
     if groups.is_empty() {
-        return groups::no_groups(viewer);
+        return ui::empty(
+            "There are no groups yet",
+            &html! { "A group appears when its first consumer starts." },
+        );
     }
     html! {
         div.scroll { table #groups {
