@@ -24,7 +24,7 @@ use crate::reload::Reloader;
 /// The time for which a discovery or its failure is reused: anybody can begin a login.
 const DISCOVERY_AGE_MAX: Duration = Duration::from_secs(10);
 
-/// Requests for tokens at a time. Further requests wait, within their deadline.
+/// Requests for tokens at a time, of logins and of renewals each. Further requests wait, within their deadline.
 const REQUESTS_MAX: usize = 16;
 
 /// The reason why the issuer has given no login page or no tokens.
@@ -43,8 +43,24 @@ pub struct ConsoleClient {
     scope: String,
     download: Download,
     discovered: Mutex<Option<Discovered>>,
-    requests: Semaphore,
+    permits: Permits,
     clock: Arc<dyn Clock>,
+}
+
+/// Anybody can cause the request of a login, and such requests must not delay the renewals of sessions.
+struct Permits {
+    logins: Semaphore,
+    renewals: Semaphore,
+}
+
+impl Permits {
+    fn new() -> Self {
+        Self { logins: Semaphore::new(REQUESTS_MAX), renewals: Semaphore::new(REQUESTS_MAX) }
+    }
+
+    fn of(&self, grant: &[(&str, &str)]) -> &Semaphore {
+        if grant.contains(&("grant_type", "refresh_token")) { &self.renewals } else { &self.logins }
+    }
 }
 
 struct Discovered {
@@ -87,7 +103,7 @@ impl ConsoleClient {
             scope: scopes.join(" "),
             download,
             discovered: Mutex::default(),
-            requests: Semaphore::new(REQUESTS_MAX),
+            permits: Permits::new(),
             clock: Arc::clone(&options.clock),
         })
     }
@@ -111,7 +127,7 @@ impl ConsoleClient {
             Some(secret) => form.extend([("client_id", id), ("client_secret", secret.as_str())]),
         }
         let body = within_deadline(async {
-            let _permit = self.requests.acquire().await;
+            let _permit = self.permits.of(grant).acquire().await;
             self.download.post(&url, authorization.as_deref(), encode(&form)).await
         });
         let body =
@@ -180,5 +196,20 @@ fn read_secret(file: &Path) -> Result<String, String> {
     match content.text().trim() {
         "" => Err(format!("oidc.console_secret_file: {} is empty", file.display())),
         secret => Ok(secret.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn logins_take_no_permits_of_renewals() {
+        let permits = Permits::new();
+        let logins = permits.of(&[("grant_type", "authorization_code"), ("code", "refresh_token")]);
+        logins.forget_permits(REQUESTS_MAX);
+        assert_eq!(logins.available_permits(), 0);
+        let renewals = permits.of(&[("grant_type", "refresh_token"), ("refresh_token", "a")]);
+        assert_eq!(renewals.available_permits(), REQUESTS_MAX);
     }
 }

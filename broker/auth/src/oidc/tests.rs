@@ -128,6 +128,24 @@ fn token_without_audience_needs_a_listed_client() {
 }
 
 #[test]
+fn token_for_the_console_is_not_that_of_another_client() {
+    let config = OidcConfig {
+        audience: vec![Text("thalweg".into())],
+        console_client_id: Some(Text("console".into())),
+        ..Default::default()
+    };
+    for (claims, expected) in [
+        (json!({"aud": "console"}), Ok(())),
+        (json!({"aud": ["blog", "console"], "azp": "console"}), Ok(())),
+        (json!({"aud": ["blog", "console"], "azp": "blog"}), Err(TokenError::Audience)),
+        (json!({"aud": "console", "azp": 1}), Err(TokenError::Audience)),
+        (json!({"aud": ["console", "thalweg"], "azp": "blog"}), Ok(())),
+    ] {
+        assert_eq!(check_with(&config, claims.clone()).map(drop), expected, "{claims}");
+    }
+}
+
+#[test]
 fn groups_are_read_or_the_token_is_refused() {
     for (claim, mut claims, expected) in [
         (None, json!({"groups": ["a"]}), Ok("")),

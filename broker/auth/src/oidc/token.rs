@@ -74,6 +74,7 @@ pub(crate) struct Bearer {
 pub(super) struct TokenRules {
     validation: Validation,
     audience: Vec<String>,
+    console_client_id: Option<String>,
     client_ids: Vec<String>,
     user_claim: String,
     groups_claim: Option<String>,
@@ -91,10 +92,10 @@ impl TokenRules {
         validation.validate_exp = false;
         // The library knows no client ids.
         validation.validate_aud = false;
-        let audience = config.audience.iter().chain(&config.console_client_id);
         Self {
             validation,
-            audience: audience.map(|name| name.0.clone()).collect(),
+            audience: config.audience.iter().map(|name| name.0.clone()).collect(),
+            console_client_id: config.console_client_id.as_deref().map(str::to_owned),
             client_ids: config.client_ids.iter().map(|id| id.0.clone()).collect(),
             user_claim: config.claim.0.clone(),
             groups_claim: config.groups_claim.as_deref().map(str::to_owned),
@@ -119,6 +120,7 @@ impl TokenRules {
     /// A token that has an audience is meant for that audience only, whichever client has asked for the token.
     fn check_recipient(&self, claims: &Claims) -> Result<(), TokenError> {
         let (named, listed, error) = match claims.get("aud") {
+            Some(audience) if self.is_of_console(audience, claims) => return Ok(()),
             Some(audience) => (texts(audience), &self.audience, TokenError::Audience),
             None if self.client_ids.is_empty() => return Err(TokenError::Audience),
             None => {
@@ -128,6 +130,14 @@ impl TokenRules {
         };
         let is_listed = |name: &str| listed.iter().any(|known| known == name);
         if named.into_iter().flatten().any(is_listed) { Ok(()) } else { Err(error) }
+    }
+
+    /// Whether the token is meant for the console, and no other client has asked for the token.
+    fn is_of_console(&self, audience: &Value, claims: &Claims) -> bool {
+        self.console_client_id.as_deref().is_some_and(|id| {
+            texts(audience).is_some_and(|names| names.contains(&id))
+                && claims.get("azp").is_none_or(|party| party.as_str() == Some(id))
+        })
     }
 
     /// Refuses a token whose groups cannot be read, because the token would escape their denials.
