@@ -4,6 +4,7 @@ A drain needs brokers that answer, and must not hold up an upgrade or rollback t
 An upgrade can look at the StatefulSet, and has a job only if it lowers the number of pods. A rollback renders nothing: Helm runs
 the hooks of the older revision as they are stored, and has no conditions for them. So that job learns the number of brokers from
 revision.yaml when it starts, and ends without a connection if no broker leaves. So does an upgrade by a tool that cannot look.
+The ConfigMap lacks the pods that `kubectl scale` has added, so the job also connects if the first pod beyond `replicas` has an address.
 */}}
 {{- if .Values.scaleDown.drain }}
 {{- $name := include "thalweg.name" . }}
@@ -69,6 +70,8 @@ spec:
             - name: THALWEG_HIGHEST_BROKER
               valueFrom:
                 configMapKeyRef: { name: {{ $name }}-revision, key: highestBroker, optional: true }
+            - name: THALWEG_BROKER_HOST
+              value: {{ printf "%s-%d.%s" $name (int .Values.replicas) (include "thalweg.podDomain" .) | quote }}
             {{- end }}
           resources:
             requests: { cpu: 50m, memory: 64Mi }

@@ -1,17 +1,24 @@
 //! `thalweg cluster retire`: drains brokers and removes them, in one command for programs that shrink a cluster.
 
+use std::time::Duration;
+
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
+use tokio::net::lookup_host;
+use tokio::time::timeout;
 
 use super::drain::remaining;
 use super::watch::WaitLimit;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
+
+/// The time to resolve `--broker-host`. Without an answer, the broker may exist.
+const LOOKUP_MAX: Duration = Duration::from_secs(30);
 
 /// Options of `thalweg cluster retire`.
 #[derive(Debug, Args)]
@@ -29,6 +36,9 @@ pub(crate) struct RetireArgs {
     /// The highest number that a broker can have; if BROKER is higher, the command succeeds without a connection
     #[arg(long, value_name = "NUMBER", env = "THALWEG_HIGHEST_BROKER", requires = "and_higher", value_parser = clap::value_parser!(i32).range(0..))]
     highest: Option<i32>,
+    /// The host name that BROKER has if it exists; if the name resolves, --highest is ignored
+    #[arg(long, value_name = "HOST", env = "THALWEG_BROKER_HOST", requires = "and_higher")]
+    broker_host: Option<String>,
     #[command(flatten)]
     limit: WaitLimit,
     #[command(flatten)]
@@ -43,7 +53,7 @@ struct Retired {
 
 impl RetireArgs {
     pub(in crate::cluster) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        if self.highest.is_some_and(|highest| highest < self.id) {
+        if self.highest.is_some_and(|highest| highest < self.id) && !self.host_may_exist().await {
             return self.show(&[], console);
         }
         let admin = self.connect.client()?.admin();
@@ -63,6 +73,12 @@ impl RetireArgs {
             }
         }
         self.show(&brokers, console)
+    }
+
+    async fn host_may_exist(&self) -> bool {
+        let Some(host) = &self.broker_host else { return false };
+        let lookup = timeout(LOOKUP_MAX, lookup_host((host.as_str(), 0))).await;
+        !matches!(lookup, Ok(Err(_)))
     }
 
     async fn brokers(&self, admin: &Admin) -> Result<Vec<BrokerId>, Failure> {

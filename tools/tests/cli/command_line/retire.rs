@@ -40,6 +40,14 @@ fn no_broker_is_asked_beyond_the_highest() {
     };
     assert_eq!(retire("3").good().stdout, "no broker has the number 3 or a higher number\n");
     retire("2").failed(1, &[]);
+
+    let with_host = |host: &str| {
+        let args = ["cluster", "retire", "3", "--and-higher", "--highest=2", "--timeout=200ms"];
+        run(broker.command(&args).env("THALWEG_BROKER_HOST", host), b"")
+    };
+    // A name with an empty label fails without a query to a name server.
+    assert!(with_host("no..pod").good().stdout.starts_with("no broker has"));
+    with_host("localhost").failed(1, &[]);
 }
 
 #[test]
