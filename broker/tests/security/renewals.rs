@@ -112,6 +112,25 @@ async fn lost_chain_is_refused_if_verifying_cannot_show_it() {
 }
 
 #[tokio::test]
+async fn other_issuer_is_refused_without_a_ca_file() {
+    let [root, middle, next, foreign] = ["root", "middle", "next", "foreign"].map(Ca::new);
+    let chain = middle.certified_by(&root, VALID);
+    let mut secured = prepared(TlsMode::Required, &root.root(), &(middle.leaf(HOST) + &chain));
+    secured.config.tls.ca_file = None;
+    secured.start().unwrap();
+    for (renewal, cause) in [
+        (next.leaf(HOST), "the intermediate CA CN=next"),
+        (next.leaf(HOST) + &next.certified_by(&foreign, VALID), "unknown issuer CN=foreign"),
+    ] {
+        secured.write("broker.pem", &renewal);
+        refused(&secured, &secured.address(), cause).await;
+        assert!(is_trusted(&secured, &root).await, "{cause}");
+    }
+    secured.write("broker.pem", &(next.leaf(HOST) + &next.certified_by(&root, VALID)));
+    until_async("the new certificate", async || is_trusted(&secured, &next).await).await;
+}
+
+#[tokio::test]
 async fn ca_is_rotated_and_steps_out_of_order_wait() {
     let [old, new] = ["old", "new"].map(Ca::new);
     let mut secured = prepared(TlsMode::Required, &old.root(), &old.leaf(HOST));

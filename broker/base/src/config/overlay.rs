@@ -296,8 +296,7 @@ impl BrokerConfig {
     /// Applies defaults, Kafka's settings, file, environment and command line, in this order. Returns all errors.
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
         let mut collected = sources.collect(true);
-        if collected.is_opened_as_in_kafka && !opened::may_open(&sources.valid_settings().data_dirs)
-        {
+        if collected.is_opened_as_in_kafka && !opened::may_open(&sources.valid_settings()) {
             collected = sources.collect(false);
         }
         Self::build(collected, sources.memory_limit)

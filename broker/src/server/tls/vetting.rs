@@ -38,6 +38,12 @@ pub(super) struct Vetted {
     flaws: Vec<Flaw>,
 }
 
+impl Vetted {
+    fn is_untrusted(&self) -> bool {
+        self.flaws.iter().any(|flaw| flaw.kind == FlawKind::Untrusted)
+    }
+}
+
 #[derive(Debug)]
 struct Flaw {
     kind: FlawKind,
@@ -216,13 +222,25 @@ impl Vetting {
         };
         let added = new.flaws.iter().filter(|flaw| !is_old(flaw));
         let losses: Vec<_> = added.map(|flaw| flaw.text.clone()).collect();
-        if losses.is_empty() && has_lost_chain(&in_use.identity, new, &authorities.for_servers) {
+        if !losses.is_empty() {
+            return losses;
+        }
+        let (former, issuer) = (in_use.identity.last_issuer(), new.identity.last_issuer());
+        if has_lost_chain(&in_use.identity, new, &authorities.for_servers) {
             return vec![format!(
                 "it lacks the certificate of the intermediate CA {}: append the chain, as in fullchain.pem",
-                new.identity.last_issuer().escape_debug()
+                issuer.escape_debug()
             )];
         }
-        losses
+        // The broker lacks the CA of the clients, so only the issuer's name shows a change of CA.
+        if self.trusts_system() && new.is_untrusted() && issuer != former {
+            return vec![format!(
+                "its chain ends at the unknown issuer {} instead of {}: name the clients' CAs in tls.ca_file",
+                issuer.escape_debug(),
+                former.escape_debug()
+            )];
+        }
+        Vec::new()
     }
 
     fn warn(&self, text: &str) {
@@ -240,8 +258,7 @@ fn has_lost_chain(in_use: &Identity, new: &Vetted, trusts: &[Trust]) -> bool {
         return false;
     }
     let was_sent = in_use.intermediates().iter().any(|it| it.subject() == issuer);
-    let is_untrusted = new.flaws.iter().any(|flaw| flaw.kind == FlawKind::Untrusted);
     let is_intermediate = trusts.iter().any(|trust| trust.has_intermediate(issuer));
     let is_bare = new.identity.intermediates().is_empty();
-    (was_sent && is_untrusted) || (is_intermediate && (was_sent || is_bare))
+    (was_sent || is_bare) && (is_intermediate || new.is_untrusted())
 }

@@ -7,7 +7,7 @@ use crate::config::broker::keys;
 use crate::config::error::ConfigError;
 use crate::config::setting::Raw;
 
-use Conversion::{Hours, Id, Limit, Minutes, Paths, Same, Signed};
+use Conversion::{Hours, Id, Limit, Minutes, Paths, Same, Signed, Switch};
 
 /// The way from Kafka's value to Thalweg's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub(super) enum Conversion {
     /// The id of a broker; -1 leaves the choice to the cluster.
     Id,
     Paths,
+    /// A permission, in any usual spelling. An unknown word permits nothing.
+    Switch,
 }
 
 /// Kafka's name, Thalweg's name, and the conversion.
@@ -40,7 +42,7 @@ pub(super) const COUNTERPARTS: &[Counterpart] = &[
     ("num.partitions", "default_partitions", Same),
     ("default.replication.factor", "default_replication_factor", Same),
     ("auto.create.topics.enable", "auto_create_topics", Same),
-    ("delete.topic.enable", "delete_topics", Same),
+    ("delete.topic.enable", "delete_topics", Switch),
     ("create.topics", "create_topics", Same),
     ("broker.session.timeout.ms", "broker_session_timeout_ms", Limit),
     ("replica.lag.time.max.ms", "replica_lag_ms_max", Limit),
@@ -142,6 +144,7 @@ impl Conversion {
     ) -> Result<Raw, ConfigError> {
         let text = property.value.as_str();
         let factor = match self {
+            Switch => return Ok(Raw::Bool(is_on(property, warnings))),
             _ if text.starts_with(['"', '\'']) => {
                 return Err(property.invalid(text, "a value without quotation marks"));
             }
@@ -177,6 +180,20 @@ impl Conversion {
             ));
         }
         Ok(Raw::Loose(nearest.to_string()))
+    }
+}
+
+fn is_on(property: &Property, warnings: &mut Vec<String>) -> bool {
+    let Property { origin, name, value } = property;
+    match value.trim_matches(['"', '\'']).to_ascii_lowercase().as_str() {
+        "true" | "yes" | "on" | "1" => true,
+        "false" | "no" | "off" | "0" => false,
+        _ => {
+            warnings.push(format!(
+                "{origin}: {name}={value:?} is neither true nor false, and counts as false"
+            ));
+            false
+        }
     }
 }
 

@@ -191,7 +191,7 @@ fn take_implied(
         it.name == "advertised.listeners"
             && matches!(&it.origin, Origin::Environment(name) if !name.starts_with(BITNAMI_PREFIX))
     });
-    let host = settings.take("host.name");
+    let host = if of_image.is_none() { settings.take("host.name") } else { None };
     let port = if of_image.is_none() { settings.take("port") } else { None };
     let number = match &port {
         Some(port) => port.value.parse().map_err(|_| port.invalid(&port.value, "a port number"))?,

@@ -135,8 +135,7 @@ impl Translation<'_> {
     /// Translates listeners with their security, and the quorum to `join`.
     fn network(&mut self, may_open: bool) -> Result<(), ConfigError> {
         check_roles(&mut self.given)?;
-        let default_host = self.default_host();
-        let mut listeners = KafkaListeners::take(&mut self.given, self.machine, default_host)?;
+        let mut listeners = self.take_listeners()?;
         translate_security(
             &mut self.given,
             listeners.as_mut(),
@@ -158,6 +157,18 @@ impl Translation<'_> {
             self.collected.settings.push(source.sets("listeners", tables));
         }
         Ok(())
+    }
+
+    /// Thalweg's own listeners replace `host.name` and `port`, which then remain as ignored, whatever their values are.
+    fn take_listeners(&mut self) -> Result<Option<KafkaListeners>, ConfigError> {
+        let names: &[&str] = if self.has_own("listeners") { &["host.name", "port"] } else { &[] };
+        let replaced: Vec<_> = names.iter().filter_map(|name| self.given.take(name)).collect();
+        let default_host = self.default_host();
+        let listeners = KafkaListeners::take(&mut self.given, self.machine, default_host);
+        for property in replaced {
+            self.given.insert(property);
+        }
+        listeners
     }
 
     /// The host on which the broker listens if no setting names a host: this machine, or in a container all addresses.

@@ -54,9 +54,19 @@ fn old_host_name_and_port_apply_as_in_kafka() {
     check(&in_image(&[("KAFKA_PORT", "1")]), "0.0.0.0:1?advertised=machine:1");
     check(&in_image(&[("KAFKA_PORT", "9092")]), "0.0.0.0:7?advertised=c:7");
     let bound = [("KAFKA_HOST_NAME", "h"), ("KAFKA_ADVERTISED_LISTENERS", "PLAINTEXT://a:2")];
-    check(&container(&bound), "h:2?advertised=a:2");
+    check(&container(&bound), "0.0.0.0:2?advertised=a:2");
     is_refused(&file("port=high"), "port cannot be \"high\"");
     is_refused(&file("host.name=a b"), "host.name cannot be");
+}
+
+#[test]
+fn own_listeners_replace_malformed_host_name_and_port() {
+    for (name, value) in [("KAFKA_PORT", "9092:9092"), ("KAFKA_HOST_NAME", "kafka:9092")] {
+        let sources = container(&[(name, value), ("KAFKA_ADVERTISED_PORT", "2")]);
+        let config = load(&sources.set("listeners=127.0.0.1:1"));
+        assert_eq!(joined(&config.listeners), "127.0.0.1:1");
+        assert!(config.warnings.concat().contains(name), "{:?}", config.warnings);
+    }
 }
 
 #[test]

@@ -219,11 +219,36 @@ fn authorizer_that_keeps_nobody_out_leaves_access_open() {
     check("allow.everyone.if.no.acl.found=false", Enforce, "access is enforced");
     check("listeners=PLAINTEXT://h:1,SSL://h:2", Enforce, "is denied");
     check("access.admin_password_file=password", Enforce, "is denied");
+    check("join=h:2", Enforce, "joins other brokers");
+    check("node.id=1\ncontroller.quorum.voters=2@h:2", Enforce, "joins other brokers");
+    check("join=h:2\naccess.mode=open", Open, "lets everybody");
     load(&file(&common));
 
     std::fs::write(folder.path().join("meta.properties"), "").unwrap();
     check("", Enforce, "was not created open");
     check("access.mode=open", Open, "lets everybody");
+}
+
+#[test]
+fn checks_of_client_certificates_matter_only_with_such_certificates() {
+    let checks = "ssl.trustmanager.algorithm=IbmX509\nopts=-Dcom.sun.net.ssl.checkRevocation=true";
+    for others in
+        ["listeners=PLAINTEXT://h:1\n".to_owned(), format!("{SECURED}ssl.client.auth=none\n")]
+    {
+        let warnings = load(&with_secret(&format!("{others}{checks}"))).warnings.concat();
+        assert!(warnings.contains("ssl.trustmanager.algorithm"), "{warnings}");
+    }
+}
+
+#[test]
+fn permission_to_delete_topics_is_read_leniently() {
+    for (value, expected) in
+        [("\"true\"", true), ("Yes", true), ("'false'", false), ("no", false), ("maybe", false)]
+    {
+        let config = load(&container(&[("KAFKA_DELETE_TOPIC_ENABLE", value)]));
+        assert_eq!(config.delete_topics, expected, "{value}");
+        assert_eq!(config.warnings.concat().contains("counts as false"), value == "maybe");
+    }
 }
 
 #[test]

@@ -35,7 +35,9 @@ const DEMANDS: &[(&str, &str)] = &[
     ("ssl.keystore.location", ""),
 ];
 
-const CLASS: &str =
+pub(super) const TRUST_MANAGER: &str = "ssl.trustmanager.algorithm";
+
+pub(super) const CLASS: &str =
     "names a Java class, which Thalweg cannot run: remove it only if its checks are not needed";
 const INLINE: &str = "has PEM text inline: save the text in a file, and name that in ssl.keystore.location or ssl.truststore.location";
 
@@ -63,7 +65,6 @@ const UNSUPPORTED: &[(&str, &[&str], &str)] = &[
     ),
     ("ssl.keystore.certificate.chain", &[], INLINE),
     ("ssl.keystore.key", &[], INLINE),
-    ("ssl.trustmanager.algorithm", &["PKIX", "SunPKIX", "SunX509", "X509", "X.509"], CLASS),
     ("ssl.truststore.certificates", &[], INLINE),
     (
         "tls.client.auth",
@@ -102,6 +103,7 @@ pub(in crate::config::kafka) fn counterpart(name: &str) -> Option<&'static str> 
 
 pub(in crate::config::kafka) fn is_about_security(name: &str) -> bool {
     counterpart(name).is_some()
+        || is(name, TRUST_MANAGER)
         || DEMANDS.iter().any(|(demand, _)| is(name, demand))
         || UNSUPPORTED.iter().any(|(setting, ..)| is(name, setting))
 }

@@ -24,8 +24,8 @@ pub(super) fn leave_open(
             return false;
         }
         if !may_open {
-            let warning = "the data folder was not created open, so access stays enforced: set access.mode to \"open\" \
-                to let everybody do everything";
+            let warning = "this broker joins other brokers, or its data folder was not created open, so access stays \
+                enforced: set access.mode to \"open\" on all brokers to let everybody do everything";
             lookup.warn(reason, warning);
             return false;
         }

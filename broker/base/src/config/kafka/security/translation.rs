@@ -1,6 +1,6 @@
 //! Decides from listeners and authorizer whether access is enforced, and which logins each listener accepts.
 
-use super::demands::{demands, unsupported};
+use super::demands::{CLASS, TRUST_MANAGER, demands, unsupported};
 use super::lookup::Lookup;
 use super::opening::leave_open;
 use super::sasl::{mechanisms, translate_tokens};
@@ -10,6 +10,9 @@ use crate::config::kafka::given::{KafkaSettings, Property};
 use crate::config::kafka::listeners::{KafkaListener, KafkaListeners};
 use crate::config::security::{Login, Logins};
 use crate::config::setting::{Collected, Raw, SourceSetting};
+
+/// The trust managers that only verify the chain, as Thalweg does.
+const USUAL_TRUST_MANAGERS: &[&str] = &["PKIX", "SunPKIX", "SunX509", "X509", "X.509"];
 
 /// Adds the sections `tls`, `access` and `oidc` to `collected`, and the overrides to `listeners`.
 pub(in crate::config::kafka) fn translate_security(
@@ -35,9 +38,11 @@ pub(in crate::config::kafka) fn translate_security(
         if enforcing.is_some() {
             translate_logins(&mut lookup, listeners)?;
         }
+        for listener in listeners.all() {
+            check_verification(&mut lookup, listener)?;
+        }
     }
     warn_of_replaced_modes(&mut lookup);
-    check_revocation(&lookup)?;
     let used = lookup.used;
     for name in used {
         given.take(&name);
@@ -77,6 +82,22 @@ fn check_demands(
         }
     }
     Ok(())
+}
+
+/// Refuses checks of client certificates that would be lost. They restrict nothing on a listener that asks for no certificate.
+fn check_verification(
+    lookup: &mut Lookup<'_>,
+    listener: &KafkaListener,
+) -> Result<(), ConfigError> {
+    if ClientAuth::of(lookup, listener)? == ClientAuth::None {
+        return Ok(());
+    }
+    if let Some(manager) = lookup.of(listener, TRUST_MANAGER)
+        && !USUAL_TRUST_MANAGERS.contains(&manager.value.as_str())
+    {
+        return Err(manager.error(CLASS));
+    }
+    check_revocation(lookup)
 }
 
 /// Java checks revocations only if an option of its own says so, which the images take from `KAFKA_OPTS`.
