@@ -49,9 +49,9 @@ pub fn printable(text: &str) -> String {
     let mut printable = String::with_capacity(text.len());
     for char in text.chars() {
         if is_invisible(char) {
-            printable.extend(char.escape_debug())
+            printable.extend(char.escape_debug());
         } else {
-            printable.push(char)
+            printable.push(char);
         }
     }
     printable
