@@ -7,10 +7,7 @@ use super::{Api, Request, Wire};
 use crate::batch::{Headers, Record};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::filter::{FieldComparison, FieldCondition, HeaderCondition, Operator, RecordFilter};
-use crate::{
-    Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_enum,
-    encode_struct,
-};
+use crate::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_struct};
 
 message! {
     /// Searches a range of offsets from its newest end, until a limit is reached. The broker keeps
@@ -75,15 +72,8 @@ impl Request for FindRecordsRequest {
 
 encode_struct! {
     Wire:
-    RecordFilter {
-        key: Option<Bytes>, headers: Vec<HeaderCondition>, fields: Vec<FieldCondition>,
-        texts: Vec<String>, passes_framed: bool,
-        comparisons: Vec<FieldComparison> = since 1 else Vec::new(),
-        key_part: Option<String> = since 1 else None,
-        decodes_key: bool = since 1 else false
-    }
-    FieldComparison {
-        path: String, operator: Operator, value: String, alternative: Option<FieldCondition>
+    EncodedComparison {
+        path: String, operator: u8, value: String, alternative: Option<FieldCondition>
     }
     HeaderCondition { name: String, value: Bytes }
     FieldCondition { path: String, value: String }
@@ -93,9 +83,74 @@ encode_struct! {
     }
 }
 
-encode_enum! {
-    Wire: Operator as u8 {
-        0 => Equal, 1 => NotEqual, 2 => Less, 3 => LessOrEqual, 4 => Greater, 5 => GreaterOrEqual,
+/// The operators in the order of their numbers.
+const OPERATORS: [Operator; 6] = [
+    Operator::Equal,
+    Operator::NotEqual,
+    Operator::Less,
+    Operator::LessOrEqual,
+    Operator::Greater,
+    Operator::GreaterOrEqual,
+];
+
+/// The client exports [`FieldComparison`], so its encoding has a type of its own that may change.
+struct EncodedComparison {
+    path: String,
+    operator: u8,
+    value: String,
+    alternative: Option<FieldCondition>,
+}
+
+impl EncodedComparison {
+    fn of(comparison: &FieldComparison) -> Self {
+        let FieldComparison { path, operator, value, alternative } = comparison.clone();
+        let number = (0..).zip(OPERATORS).find(|(_, known)| *known == operator);
+        Self { path, operator: number.expect("every operator has a number").0, value, alternative }
+    }
+
+    fn into_comparison(self) -> Result<FieldComparison, DecodeError> {
+        let Self { path, operator, value, alternative } = self;
+        let unknown =
+            DecodeError::Value { what: "FieldComparison.operator", found: operator.into() };
+        let operator = *OPERATORS.get(usize::from(operator)).ok_or(unknown)?;
+        Ok(FieldComparison { path, operator, value, alternative })
+    }
+}
+
+impl Wire for RecordFilter {
+    /// An absent key, three empty lists, and a flag.
+    const BYTES_MIN: usize = 14;
+
+    fn encode(&self, writer: &mut Writer) {
+        self.key.encode(writer);
+        self.headers.encode(writer);
+        self.fields.encode(writer);
+        self.texts.encode(writer);
+        self.passes_framed.encode(writer);
+        if writer.version() >= 1 {
+            self.comparisons.iter().map(EncodedComparison::of).collect::<Vec<_>>().encode(writer);
+            self.key_part.encode(writer);
+            self.decodes_key.encode(writer);
+        }
+    }
+
+    fn decode(reader: &mut Reader, _: &'static str) -> Result<Self, DecodeError> {
+        let mut filter = Self {
+            key: Wire::decode(reader, "RecordFilter.key")?,
+            headers: Wire::decode(reader, "RecordFilter.headers")?,
+            fields: Wire::decode(reader, "RecordFilter.fields")?,
+            texts: Wire::decode(reader, "RecordFilter.texts")?,
+            passes_framed: Wire::decode(reader, "RecordFilter.passes_framed")?,
+            ..Self::default()
+        };
+        if reader.version() >= 1 {
+            let encoded: Vec<EncodedComparison> = Wire::decode(reader, "RecordFilter.comparisons")?;
+            let comparisons = encoded.into_iter().map(EncodedComparison::into_comparison);
+            filter.comparisons = comparisons.collect::<Result<_, _>>()?;
+            filter.key_part = Wire::decode(reader, "RecordFilter.key_part")?;
+            filter.decodes_key = Wire::decode(reader, "RecordFilter.decodes_key")?;
+        }
+        Ok(filter)
     }
 }
 
