@@ -30,11 +30,6 @@ pub fn check_changeable(user: &str) -> Result<(), Failure> {
 
 pub async fn add_user(admin: &Admin, user: &str, password: &str, roles: &Roles) -> Changed {
     check_changeable(user)?;
-    if user.starts_with(TOKEN_GROUP_PREFIX) {
-        return Err(Failure::usage(format!(
-            "{user} stands for a group of tokens, which has no password; `thalweg user grant` gives it roles"
-        )));
-    }
     let acls = roles.granted(user);
     check_overlap(admin, user, &acls).await?;
     let mut changes = additions(&acls);
@@ -42,6 +37,11 @@ pub async fn add_user(admin: &Admin, user: &str, password: &str, roles: &Roles) 
     let inherited = lasting_denials(user, &admin.list_acls(AclFilter::of_user(user)).await?);
     let mut added = alter(admin, changes, acls).await?;
     added.warnings.extend(inherited);
+    if user.starts_with(TOKEN_GROUP_PREFIX) {
+        added.warnings.push(format!(
+            "with `oidc.groups_claim`, {user} stands for a group of tokens and cannot log in; `thalweg user grant` gives a group roles without a password"
+        ));
+    }
     if added.result.is_empty() {
         added.warnings.push("no role was given; `thalweg user grant` adds roles".to_owned());
     }

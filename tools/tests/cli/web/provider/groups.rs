@@ -50,7 +50,7 @@ fn only_members_get_the_rights_of_a_group() {
     produce(json!({"groups": "shop"})).good();
     produce(json!({"groups": ["billing", "admin", "*", "Shop"]})).failed(1, &["User:ada lacks"]);
     produce(json!({"sub": "Group:shop"})).failed(1, &["reserved for the groups"]);
-    secured.run("user add Group:shop").failed(2, &["user grant"]);
+    assert!(secured.run("user add Group:other").good().stderr.contains("cannot log in"));
     secured.run("user grant Group:* --admin").failed(2, &["one group"]);
 
     // The brokers would see their own address instead of the caller's.
