@@ -230,7 +230,7 @@ fn authorizer_that_keeps_nobody_out_leaves_access_open() {
 }
 
 #[test]
-fn checks_of_client_certificates_matter_only_with_such_certificates() {
+fn trust_settings_matter_only_with_client_certificates() {
     let checks = "ssl.trustmanager.algorithm=IbmX509\nopts=-Dcom.sun.net.ssl.checkRevocation=true";
     for others in
         ["listeners=PLAINTEXT://h:1\n".to_owned(), format!("{SECURED}ssl.client.auth=none\n")]
