@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use thalweg_client::{Client, ConsumeError, ConsumedRecord, Consumer, PartitionRange, StartAt};
+use tokio::time::timeout;
 
 use super::gap::Gap;
 use super::page::{Tolerance, select};
@@ -12,6 +13,9 @@ use super::request::{End, ReadRequest, Start};
 use super::selection::Direction;
 use crate::wording::FROM_OFFSET;
 use crate::{Failure, FailureKind, Reservation, values};
+
+/// The wait for the ends of the logs, for a reader that can begin without them.
+const ENDS_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Returns the records of a [`ReadRequest`], in order for each partition.
 #[derive(Debug)]
@@ -38,7 +42,13 @@ impl Reader {
     /// Checks the request, and starts to prefetch.
     pub async fn open(client: &Client, request: &ReadRequest) -> Result<Self, Failure> {
         request.check(client).await?;
-        let ranges = request.ranges(client).await?;
+        let ranges = if follows_from_earliest(request) {
+            // The ends only name the gaps here. A leader without a controller withholds them, but still serves its records.
+            let ranges = timeout(ENDS_WAIT_MAX, request.ranges(client)).await;
+            ranges.ok().and_then(Result::ok).unwrap_or_default()
+        } else {
+            request.ranges(client).await?
+        };
         if let Start::Last(count) = request.start {
             return Self::open_newest(client, request, &ranges, count).await;
         }
@@ -109,6 +119,10 @@ impl Reader {
     }
 }
 
+const fn follows_from_earliest(request: &ReadRequest) -> bool {
+    matches!((&request.start, request.end), (Start::At(StartAt::Earliest), End::Never))
+}
+
 /// A consumer of the ranges, which goes on beyond their ends if the request has no end.
 async fn consumer(
     client: &Client,
@@ -119,19 +133,19 @@ async fn consumer(
     if request.end != End::Never {
         return Ok(builder.ranges(ranges).build().await?);
     }
-    // A consumer looks up the earliest offset again if retention passes it before the first fetch.
-    let is_from_earliest = matches!(request.start, Start::At(StartAt::Earliest));
-    let start = |range: &PartitionRange| {
-        if is_from_earliest { StartAt::Earliest } else { StartAt::Offset(range.offsets.start) }
-    };
+    if follows_from_earliest(request) {
+        let builder = match request.partition {
+            Some(partition) => builder.assign([(topic, partition, StartAt::Earliest)]),
+            None => builder.topic(topic, StartAt::Earliest),
+        };
+        return Ok(builder.build().await?);
+    }
+    let start = |range: &PartitionRange| StartAt::Offset(range.offsets.start);
     if request.partition.is_some() {
         let starts = ranges.iter().map(|range| (topic, range.partition, start(range)));
         return Ok(builder.assign(starts).build().await?);
     }
     // Only a consumer of the whole topic also reads partitions that are added later.
-    if is_from_earliest {
-        return Ok(builder.topic(topic, StartAt::Earliest).build().await?);
-    }
     let mut consumer = builder.topic(topic, StartAt::Latest).build().await?;
     let starts: BTreeMap<_, _> = ranges.iter().map(|it| (it.partition, start(it))).collect();
     for lag in consumer.lag() {
