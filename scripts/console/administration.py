@@ -93,7 +93,10 @@ def add_change_and_delete_a_user(scene: Scene) -> None:
     browser.see("#user-summary", "blocked")
     browser.fill("#delete-confirm", "ada")
     submit(scene, "#delete-submit")
-    expect("the ACLs of the deleted user", acls(), set())
+    remaining = scene.cluster.json("acl", "list", "ada")[0]
+    permissions = {it["permission"] for it in remaining}
+    expect("the deleted user has only denials", permissions, {"deny"})
+    expect("the block of the deleted user", acls(), {("all", "*"), ("all", "kafka-cluster")})
 
 
 def add_and_remove_an_acl(scene: Scene) -> None:
