@@ -73,13 +73,13 @@ fn demo_of_a_cluster_loses_nothing_when_leaders_fail() {
 
 /// With the planted defect, events are acknowledged before other brokers have them. They are lost with their leader, and the
 /// demo must report that. If a paused leader has committed events that it has not acknowledged yet, it refuses to truncate them
-/// and the demo ends without a loss; so the defect gets several attempts.
+/// and the demo ends without a loss. That is common on a busy machine, so the defect gets many attempts.
 #[cfg(feature = "defects")]
 #[test]
 #[ignore = "slow: runs real processes"]
 fn demo_of_a_cluster_reports_the_losses_of_a_defect() {
     let defects = [("ack-before-followers", "was acknowledged and is LOST")];
-    thalweg_harness::assert_caught_by_any(&defects, 1..=5, |_attempt, defect| {
+    thalweg_harness::assert_caught_by_any(&defects, 1..=20, |_attempt, defect| {
         let folder = tempfile::tempdir().unwrap();
         let mut demo = cluster_demo(folder.path());
         let ran = run(demo.envs(defect.map(|defect| ("THALWEG_DEFECT", defect))), b"");
