@@ -250,6 +250,11 @@ codes! {
     UnstableOffsets = 157, Later, "unstable offsets";
     /// The coordinator keeps as many transactional ids as it may, and all of them are in use.
     TooManyTransactionalIds = 158, Later, "too many transactional ids";
+
+    // Queues
+    /// The worker does not hold the record's lock: the lock has expired, was released, or belongs
+    /// to another worker.
+    LockLost = 160, Never, "lock lost";
 }
 
 impl ErrorCode {

@@ -40,7 +40,7 @@ pub use reader::{Batch, BatchReader};
 pub use recompressor::Recompressor;
 pub use record::{HeaderRef, Headers, HeadersIter, HeadersRef, Record, RecordRef};
 pub use records::{OwnedRecords, RecordIter, Records};
-pub use rewriter::{BatchRewriter, offsets_only, without_records};
+pub use rewriter::{BatchRewriter, excerpt, offsets_only, without_records};
 #[expect(deprecated, reason = "the released name stays")]
 pub use scratch::INFLATED_BYTES_MAX;
 pub use scratch::{RATIO_MAX, Scratch, UNCOMPRESSED_BYTES_MAX};

@@ -29,6 +29,11 @@ impl Records {
         RecordIter { data: &self.data, walk: self.walk }
     }
 
+    /// The uncompressed records as they are encoded. [`RecordIter::position`] tells their bounds.
+    pub const fn encoded(&self) -> &Bytes {
+        &self.data
+    }
+
     /// The size of the uncompressed records, in bytes.
     pub fn data_bytes(&self) -> usize {
         self.data.len()
@@ -58,6 +63,13 @@ impl IntoIterator for Records {
 pub struct RecordIter<'a> {
     data: &'a [u8],
     walk: Walk,
+}
+
+impl RecordIter<'_> {
+    /// The position of the next record in [`Records::encoded`].
+    pub const fn position(&self) -> usize {
+        self.walk.position
+    }
 }
 
 impl<'a> Iterator for RecordIter<'a> {

@@ -1,4 +1,4 @@
-//! Rewrites a stored batch with a part of its records, for compaction.
+//! Rewrites a stored batch with a part of its records, for compaction and for queues.
 //!
 //! Preserves the batch's base offset, last offset, leader epoch, producer and sequences, codec and
 //! timestamp type, and of each kept record the offset, timestamp, key, value and headers.
@@ -120,6 +120,29 @@ impl BatchRewriter {
         }
         header
     }
+}
+
+/// Appends an uncompressed batch with some records of the batch `source` to `target`. The records
+/// are [encoded](super::Records::encoded) as in that batch, and in their order.
+///
+/// # Panics
+/// If the records do not fit into a batch.
+pub fn excerpt<'a>(
+    source: &BatchHeader,
+    records: impl IntoIterator<Item = &'a [u8]>,
+    target: &mut Vec<u8>,
+) {
+    let (start, mut record_count) = (target.len(), 0);
+    target.resize(start + HEADER_BYTES, 0);
+    for record in records {
+        target.extend_from_slice(record);
+        record_count += 1;
+    }
+    let length = u32::try_from(target.len() - start - LENGTH_END).expect("a batch is below 2 GiB");
+    let attributes = source.attributes.with_compression(Compression::None);
+    let mut header = BatchHeader { length, attributes, record_count, ..*source };
+    let (head, data) = target[start..].split_at_mut(HEADER_BYTES);
+    head.copy_from_slice(&sealed(&mut header, data));
 }
 
 /// The batch of `source` without its records. The header alone preserves offsets, leader epoch,

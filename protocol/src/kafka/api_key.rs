@@ -124,6 +124,13 @@ apis! {
     ConsumerGroupDescribe(consumer_group_describe::ConsumerGroupDescribeRequest) = 69, 0..=1, 0..=1, 0;
     ListConfigResources(list_config_resources::ListConfigResourcesRequest) = 74, 0..=1, 0..=1, 0;
     DescribeTopicPartitions(describe_topic_partitions::DescribeTopicPartitionsRequest) = 75, 0..=0, 0..=0, 0;
+    ShareGroupHeartbeat(share_group_heartbeat::ShareGroupHeartbeatRequest) = 76, 1..=1, 1..=1, 0;
+    ShareGroupDescribe(share_group_describe::ShareGroupDescribeRequest) = 77, 1..=1, 1..=1, 0;
+    ShareFetch(share_fetch::ShareFetchRequest) = 78, 1..=2, 1..=2, 0;
+    ShareAcknowledge(share_acknowledge::ShareAcknowledgeRequest) = 79, 1..=2, 1..=2, 0;
+    DescribeShareGroupOffsets(describe_share_group_offsets::DescribeShareGroupOffsetsRequest) = 90, 0..=1, 0..=1, 0;
+    AlterShareGroupOffsets(alter_share_group_offsets::AlterShareGroupOffsetsRequest) = 91, 0..=0, 0..=0, 0;
+    DeleteShareGroupOffsets(delete_share_group_offsets::DeleteShareGroupOffsetsRequest) = 92, 0..=0, 0..=0, 0;
 }
 
 impl ApiKey {

@@ -123,9 +123,9 @@ apis! {
     /// A group's committed offsets.
     FetchOffsets(FetchOffsetsRequest) = 33, "fetch_offsets", 0..=1;
     /// Members, assignment and lag of groups.
-    DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 0..=0;
+    DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 0..=1;
     /// Lists groups.
-    ListGroups(ListGroupsRequest) = 35, "list_groups", 0..=0;
+    ListGroups(ListGroupsRequest) = 35, "list_groups", 0..=1;
     /// Deletes groups.
     DeleteGroups(DeleteGroupsRequest) = 36, "delete_groups", 0..=0;
     /// Deletes committed offsets.
@@ -140,7 +140,7 @@ apis! {
     Probe(ProbeRequest) = 43, "probe", 0..=0;
     /// Copies committed records from one follower to another.
     ReplicaRead(ReplicaReadRequest) = 44, "replica_read", 0..=0;
-    /// Permits, markers and orphans of transactions, between brokers.
+    /// Calls between shards and partitions, for transactions and queues.
     ShardCall(ShardCallRequest) = 45, "shard_call", 0..=0;
     /// Lists or chooses the brokers that keep the metadata.
     Voters(VotersRequest) = 50, "voters", 0..=0;
@@ -160,6 +160,14 @@ apis! {
     ListTransactions(ListTransactionsRequest) = 71, "list_transactions", 0..=0;
     /// The state and the partitions of a transactional id.
     DescribeTransaction(DescribeTransactionRequest) = 72, "describe_transaction", 0..=0;
+    /// Acknowledges and acquires records of a queue.
+    Receive(ReceiveRequest) = 80, "receive", 0..=0;
+    /// Joins, renews or leaves the membership in a queue.
+    QueueHeartbeat(QueueHeartbeatRequest) = 81, "queue_heartbeat", 0..=0;
+    /// Creates or resets a queue.
+    StartQueue(StartQueueRequest) = 82, "start_queue", 0..=0;
+    /// Lists or changes the settings of a group.
+    GroupSettings(GroupSettingsRequest) = 83, "group_settings", 0..=0;
 }
 
 message! {

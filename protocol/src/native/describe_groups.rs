@@ -15,6 +15,36 @@ message! {
     pub struct DescribeGroupsResponse {
         /// The groups.
         pub groups: Vec<DescribedGroup>,
+        /// The figures of those groups that are queues. Their kind is that of a consumer group.
+        pub queues: Vec<DescribedQueue> where version >= 1,
+    }
+
+    /// The figures of one queue.
+    pub struct DescribedQueue {
+        /// The queue.
+        pub group: String,
+        /// The partitions whose lag is known.
+        pub partitions: Vec<DescribedQueuePartition>,
+    }
+
+    /// The unfinished records of a queue in one partition. They add up to its lag.
+    pub struct DescribedQueuePartition {
+        /// The topic.
+        pub topic: TopicId,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// No record from this offset on has been delivered.
+        pub end: Offset,
+        /// Records that a worker can acquire, including those from `end` on.
+        pub ready: u64,
+        /// Records on which workers are working.
+        pub locked: u64,
+        /// Records that wait for their back-off or their time of delivery.
+        pub delayed: u64,
+        /// Records behind an earlier record of their key, or behind an open transaction.
+        pub waiting: u64,
+        /// Records whose dead letters are not written yet.
+        pub dead: u64,
     }
 
     /// One group.

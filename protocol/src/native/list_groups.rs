@@ -66,6 +66,8 @@ message! {
         pub groups: Vec<ListedGroup>,
         /// Partitions of `__consumer_offsets` whose groups could not be listed.
         pub missing: Vec<MissingShard>,
+        /// The names of those groups that are queues. Their kind is that of a consumer group.
+        pub queues: Vec<String> where version >= 1,
     }
 
     /// One group.

@@ -36,6 +36,7 @@ mod fetch_offsets;
 mod find_coordinator;
 mod find_records;
 mod group_heartbeat;
+mod group_settings;
 mod handshake;
 mod header;
 mod init_producer;
@@ -47,13 +48,16 @@ mod metadata;
 mod move_replicas;
 mod probe;
 mod produce;
+mod queue_heartbeat;
 mod rebuild_replicas;
+mod receive;
 mod remove_broker;
 mod replica_fetch;
 mod replica_read;
 mod replica_synced;
 mod security_status;
 mod shard_call;
+mod start_queue;
 mod stray_replicas;
 mod upgrade_cluster;
 mod voters;
@@ -92,7 +96,7 @@ pub use describe_cluster::{
 };
 pub use describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedMember,
-    DescribedOffset, DescribedTopicOffsets,
+    DescribedOffset, DescribedQueue, DescribedQueuePartition, DescribedTopicOffsets,
 };
 pub use describe_moves::{
     BalancerState, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain, DescribedMove,
@@ -128,6 +132,7 @@ pub use group_heartbeat::{
     AssignedTopic, GroupHeartbeatRequest, GroupHeartbeatResponse, GroupPartitions,
     GroupSubscription,
 };
+pub use group_settings::{GroupSettingValue, GroupSettingsRequest, GroupSettingsResponse};
 pub use handshake::{HandshakeRequest, HandshakeResponse, Purpose};
 pub use header::{LoggedIn, PREFACE, RequestHeader, ResponseHeader, Tag, Tags};
 pub use init_producer::{InitProducerRequest, InitProducerResponse};
@@ -155,7 +160,12 @@ pub use produce::{
     Acks, ProducePartition, ProduceRequest, ProduceResponse, ProduceTopic, ProducedPartition,
     ProducedTopic,
 };
+pub use queue_heartbeat::{QueueHeartbeatRequest, QueueHeartbeatResponse};
 pub use rebuild_replicas::{RebuildReplicasRequest, RebuildReplicasResponse};
+pub use receive::{
+    Acknowledged, Acknowledgement, AcquiredRange, ReceiveRequest, ReceiveResponse,
+    ReceivedPartition, Verdict,
+};
 pub use remove_broker::{LastCopy, RemoveBrokerRequest, RemoveBrokerResponse};
 pub use replica_fetch::{
     ForgottenTopic, ReplicaBatches, ReplicaDamage, ReplicaFetchPartition, ReplicaFetchRequest,
@@ -170,6 +180,7 @@ pub use security_status::{
     ListenerSecurity, SecurityStatusRequest, SecurityStatusResponse, SeenClient, SeenDenial,
 };
 pub use shard_call::{ShardCallRequest, ShardCallResponse};
+pub use start_queue::{StartQueueRequest, StartQueueResponse};
 pub use stray_replicas::{StrayId, StrayReplica, StrayReplicasRequest, StrayReplicasResponse};
 pub use upgrade_cluster::{UpgradeClusterRequest, UpgradeClusterResponse};
 pub use voters::{DescribedVoter, VotersRequest, VotersResponse};

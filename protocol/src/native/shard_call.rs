@@ -1,4 +1,5 @@
-//! Calls between brokers about transactions: permits, markers, and the search for orphans.
+//! Calls between brokers: permits, markers and orphans of transactions; saves and dead letters of
+//! queues.
 //!
 //! The bodies are opaque here. Brokers send them from metadata version 4 on.
 

@@ -92,7 +92,8 @@ fn wire_type(kind: &str) -> (String, Option<String>) {
         "ErrorCode" | "KeyPartitioning" => "u16",
         "Acks" => "i8",
         "Purpose" | "ConfigSource" | "GroupKind" | "GroupState" | "Operation" | "ResourceKind"
-        | "ScramHash" | "MoveAction" | "Isolation" | "TransactionState" | "Operator" => "u8",
+        | "ScramHash" | "MoveAction" | "Isolation" | "TransactionState" | "Operator"
+        | "Verdict" => "u8",
         "Acl" => "acl",
         "AclFilter" => "filter",
         "Quota" => "quota",

@@ -22,6 +22,7 @@ use super::cluster_samples;
 use super::find_samples;
 use super::group_samples;
 use super::move_samples;
+use super::queue_samples;
 use super::samples;
 use super::transaction_samples;
 use super::vectors::{self, Kind};
@@ -165,6 +166,16 @@ fn transaction_requests_match_vectors() {
     check(transaction_samples::end_transaction());
     check(transaction_samples::list_transactions());
     check(transaction_samples::describe_transaction());
+}
+
+#[test]
+fn queue_requests_match_vectors() {
+    check(queue_samples::receive(fetched_batch()));
+    check(queue_samples::queue_heartbeat());
+    check(queue_samples::start_queue());
+    check(queue_samples::group_settings());
+    check_version("describe_groups_1", 1, queue_samples::describe_groups_1());
+    check_version("list_groups_1", 1, queue_samples::list_groups_1());
 }
 
 #[test]

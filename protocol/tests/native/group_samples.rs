@@ -209,7 +209,7 @@ pub(crate) fn describe_groups() -> (DescribeGroupsRequest, DescribeGroupsRespons
     };
     (
         DescribeGroupsRequest { groups: vec!["alerts".into(), "nosuch".into()] },
-        DescribeGroupsResponse { groups: vec![alerts, missing] },
+        DescribeGroupsResponse { groups: vec![alerts, missing], queues: vec![] },
     )
 }
 
@@ -231,6 +231,7 @@ pub(crate) fn list_groups() -> (ListGroupsRequest, ListGroupsResponse) {
                 shard: PartitionIndex::new(7),
                 error: ApiError::new(ErrorCode::CoordinatorLoading, "shard 7 is loading"),
             }],
+            queues: vec![],
         },
     )
 }

@@ -16,6 +16,7 @@ mod golden;
 mod group_samples;
 mod hostile;
 mod move_samples;
+mod queue_samples;
 mod random;
 mod ranges;
 mod samples;

@@ -128,6 +128,7 @@ choices! {
     MoveAction: Self::Start, Self::Cancel, Self::Unpin;
     Isolation: Self::ReadUncommitted, Self::ReadCommitted;
     GroupKind: Self::Consumer, Self::Classic;
+    Verdict: Self::Accept, Self::Release, Self::Reject, Self::Renew, Self::Return;
 }
 
 macro_rules! listed {
@@ -435,7 +436,7 @@ messages! {
     TopicOffsets { topic, partitions }
     PartitionOffset { partition, error, offset, leader_epoch, metadata, commit_time }
     DescribeGroupsRequest { groups }
-    DescribeGroupsResponse { groups }
+    DescribeGroupsResponse { groups, queues }
     DescribedGroup {
         error, group, kind, state, epoch, assignor, members, offsets, rebalances, stall_ms,
         commits_per_minute,
@@ -450,7 +451,7 @@ messages! {
         owner, metadata, commit_time,
     }
     ListGroupsRequest { states }
-    ListGroupsResponse { groups, missing }
+    ListGroupsResponse { groups, missing, queues }
     ListedGroup { group, kind, state, members }
     MissingShard { shard, error }
     DeleteGroupsRequest { groups }
@@ -458,6 +459,21 @@ messages! {
     GroupResult { group, error }
     DeleteOffsetsRequest { group, topics }
     DeleteOffsetsResponse { topics }
+    DescribedQueue { group, partitions }
+    DescribedQueuePartition { topic, partition, end, ready, locked, delayed, waiting, dead }
+    ReceiveRequest { group, acknowledgements, topics, records_max, bytes_max, wait_ms_max }
+    Acknowledgement { topic, partition, offset, attempt, leader_epoch, verdict, delay_ms, reason }
+    ReceiveResponse { acknowledged, partitions, lock_ms, is_ready }
+    Acknowledged { error }
+    ReceivedPartition { topic, partition, error, records, acquired }
+    AcquiredRange { first, last, attempt, leader_epoch }
+    QueueHeartbeatRequest { group, member, epoch, topics }
+    QueueHeartbeatResponse { epoch, heartbeat_interval_ms, topics }
+    StartQueueRequest { group, is_reset, topics }
+    StartQueueResponse { topics }
+    GroupSettingsRequest { group, changes }
+    GroupSettingsResponse { settings }
+    GroupSettingValue { key, value, is_default, doc }
     ReplicaFetchRequest {
         broker, broker_epoch, session, sequence, wait_ms_max, bytes_max, catch_up_bytes_max, topics,
         forgotten,

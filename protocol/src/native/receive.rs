@@ -1,0 +1,113 @@
+//! Acknowledges records of a queue by their receipts, and then acquires records or waits for them.
+
+use bytes::Bytes;
+
+use super::wire::message;
+use super::{Api, ApiError, GroupPartitions, Request, Wire};
+use crate::{LeaderEpoch, Offset, PartitionIndex, TopicId, encode_enum};
+
+/// The decision of a worker about a record that it has locked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// The record is finished.
+    Accept,
+    /// The attempt has failed. The record is delivered again after the back-off, unless this was
+    /// its last attempt.
+    Release,
+    /// The record cannot succeed, and becomes a dead letter.
+    Reject,
+    /// The worker needs more time: the lock begins again.
+    Renew,
+    /// The worker has not begun. The record is available at once, even after its last attempt.
+    Return,
+}
+
+encode_enum! { Wire: Verdict as u8 { 1 => Accept, 2 => Release, 3 => Reject, 4 => Renew, 5 => Return } }
+
+message! {
+    /// A request to the leader of the partitions.
+    pub struct ReceiveRequest {
+        /// The queue.
+        pub group: String,
+        /// Each acknowledgement succeeds or fails on its own.
+        pub acknowledgements: Vec<Acknowledgement>,
+        /// The partitions from which to acquire records.
+        pub topics: Vec<GroupPartitions>,
+        /// The most records to acquire, or 0 to only acknowledge.
+        pub records_max: u32,
+        /// The most bytes to acquire. The first record may exceed them.
+        pub bytes_max: u32,
+        /// 0: acquire at once. Otherwise acquire nothing, and wait this long for a record.
+        pub wait_ms_max: u32,
+    }
+
+    /// The verdict on one delivery, whose receipt is the first five fields.
+    pub struct Acknowledgement {
+        /// The topic.
+        pub topic: TopicId,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// The offset of the record.
+        pub offset: Offset,
+        /// The number of the delivery, from 1.
+        pub attempt: u16,
+        /// The leader epoch of the record.
+        pub leader_epoch: LeaderEpoch,
+        /// The effect on the record.
+        pub verdict: Verdict,
+        /// For a release, the delay that replaces the back-off.
+        pub delay_ms: Option<u64>,
+        /// For a release or a rejection, the text for a dead letter.
+        pub reason: String,
+    }
+
+    /// The results, which are as durable as a committed offset.
+    pub struct ReceiveResponse {
+        /// The results of the acknowledgements, in their order.
+        pub acknowledged: Vec<Acknowledged>,
+        /// The partitions with records or an error.
+        pub partitions: Vec<ReceivedPartition>,
+        /// The remaining time of the acquired and the renewed locks.
+        pub lock_ms: u32,
+        /// Whether the wait has ended because a record can be acquired.
+        pub is_ready: bool,
+    }
+
+    /// The result of one acknowledgement.
+    pub struct Acknowledged {
+        /// Why it failed.
+        pub error: Option<ApiError>,
+    }
+
+    /// The records of one partition.
+    pub struct ReceivedPartition {
+        /// The topic.
+        pub topic: TopicId,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// Why the partition has no records.
+        pub error: Option<ApiError>,
+        /// Record batches with exactly the acquired records.
+        pub records: Bytes,
+        /// The offsets of these records, in ascending order.
+        pub acquired: Vec<AcquiredRange>,
+    }
+
+    /// Consecutive offsets whose receipts differ only in the offset.
+    pub struct AcquiredRange {
+        /// The first offset.
+        pub first: Offset,
+        /// The last offset.
+        pub last: Offset,
+        /// The number of the delivery, from 1.
+        pub attempt: u16,
+        /// The leader epoch of the records.
+        pub leader_epoch: LeaderEpoch,
+    }
+}
+
+impl Request for ReceiveRequest {
+    const API: Api = Api::Receive;
+    type Response = ReceiveResponse;
+}
