@@ -88,6 +88,7 @@ pub use metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};
 pub use metadata::delta::Delta;
 pub use metadata::entry_id::{EntryId, LastEntry, MetadataIndex, Term};
 pub use metadata::exported_access::ExportedAccess;
+pub use metadata::group_configs::GroupConfigs;
 pub use metadata::image::{
     Broker, Configs, Endpoint, Factor, Image, Partition, PartitionEpoch, RemovedBroker, Replica,
     ReplicaEnd, Topic,
@@ -97,10 +98,11 @@ pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     BrokerRemoved, ClusterCreated, ClusterRecovered, ControllerChanged, CredentialsChanged,
     DEFAULTS_SINCE, DirectoryAssigned, DirectoryRegistered, DrainChanged, FactorChanged,
-    LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE, OWNERS_SINCE,
-    PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUORUM_SINCE,
-    QuotaChanged, Record, RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged,
-    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
+    GroupConfigChanged, LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised,
+    OPERATIONS_SINCE, OWNERS_SINCE, PartitionChanged, PartitionsAdded, ProducerIdsGranted,
+    ProducerIdsReserved, QUEUES_SINCE, QUORUM_SINCE, QuotaChanged, Record, RequestsAnswered,
+    SaltKeyChosen, SettingsChanged, SicknessChanged, TopicConfigChanged, TopicCreated,
+    TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

@@ -20,7 +20,8 @@ use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::field::{Field, variants};
 use crate::metadata::image::{Configs, Image, PartitionEpoch};
 use crate::metadata::record::{
-    ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, OPERATIONS_SINCE, OWNERS_SINCE, Record,
+    ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, OPERATIONS_SINCE, OWNERS_SINCE,
+    QUEUES_SINCE, Record,
 };
 use crate::metadata::sickness::Sickness;
 
@@ -281,6 +282,14 @@ requests! {
             broker: BrokerId,
             user: String,
         } = 36 -> ProducerIds { block: ProducerIdBlock },
+        /// Changes settings of a group: all of them, or none.
+        ChangeGroupConfigs {
+            group: String,
+            /// New values by name; `None` restores the default.
+            changes: Vec<(String, Option<String>)>,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 37 -> Done {},
     }
 }
 
@@ -347,6 +356,7 @@ impl ControllerRequest {
         let is_default = |edit: &SettingEdit| Defaults::is_name(&edit.name);
         let needed = match self {
             Self::GrantProducerIds { .. } => OWNERS_SINCE,
+            Self::ChangeGroupConfigs { .. } => QUEUES_SINCE,
             Self::ReportDefaults { .. } => DEFAULTS_SINCE,
             Self::ChangeSettings { edits, .. } if edits.iter().any(is_default) => DEFAULTS_SINCE,
             Self::MoveReplicas { .. }
@@ -475,6 +485,10 @@ impl ControllerRequest {
             }
             Self::ChangeSettings { edits, validate_only } => {
                 let records = controller::change_settings(image, edits, configured)?;
+                Ok(done(unless(*validate_only, records)))
+            }
+            Self::ChangeGroupConfigs { group, changes, validate_only } => {
+                let records = controller::change_group_configs(image, group, changes)?;
                 Ok(done(unless(*validate_only, records)))
             }
             Self::ReportDefaults { broker, broker_epoch, defaults } => {

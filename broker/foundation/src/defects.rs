@@ -340,6 +340,16 @@ defects! {
     OmitBacklog = "omit-backlog",
     /// Read the partitions of a fetch session in the same order every time.
     StarveOtherPartitions = "starve-other-partitions",
+    /// Store the save of a queue although it does not follow the newest save.
+    StoreAnySave = "store-any-save",
+    /// Respond to a worker before the save of its locks and acknowledgements is stored.
+    RespondBeforeSave = "respond-before-save",
+    /// Keep the scanned end of a share partition although its log has lost records below it.
+    IgnoreLostTail = "ignore-lost-tail",
+    /// Forget a key when its list of waiting records is empty, although the list is incomplete.
+    DropCursor = "drop-cursor",
+    /// Finish a dead record when its letter is sent, instead of when the letter is committed.
+    FinishBeforeLetter = "finish-before-letter",
 }
 
 impl fmt::Display for Defect {

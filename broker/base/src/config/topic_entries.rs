@@ -13,6 +13,9 @@ use super::topic_values::{Durability, SettingType};
 /// How long an internal topic keeps obsolete records, and then their tombstones.
 const INTERNAL_OBSOLETE_MS: i64 = 60 * 60 * 1000;
 
+/// The default size of the segments of internal topics.
+const INTERNAL_SEGMENT_BYTES: u32 = 64 * 1024 * 1024;
+
 /// The longest value, in bytes: the most that every version of Kafka's protocol can return.
 const VALUE_BYTES_MAX: usize = 32_767;
 
@@ -71,6 +74,10 @@ impl TopicOverrides {
             "segment.bytes" => value.parse().is_ok_and(|bytes: u32| bytes >= segment_bytes_min),
             _ => false,
         });
+        // A new coordinator has to read the whole active segment, which is never compacted.
+        entries
+            .entry("segment.bytes".to_owned())
+            .or_insert_with(|| INTERNAL_SEGMENT_BYTES.to_string());
         // Each transactional id leaves records and a tombstone, which a new coordinator has to read.
         let short = ["max.compaction.lag.ms", "delete.retention.ms"];
         entries.extend(short.map(|name| (name.to_owned(), INTERNAL_OBSOLETE_MS.to_string())));

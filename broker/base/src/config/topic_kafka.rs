@@ -42,6 +42,7 @@ const ONE_FORMAT: &str = "Without effect: all batches have the format of Kafka 0
 #[rustfmt::skip]
 pub(super) const KAFKA_KEYS: &[KafkaKey] = &[
     key("compression.lz4.level", Values::Int(1, 17), Some("9"), "Without effect: Thalweg compresses lz4 at its fastest level."),
+    key("errors.deadletterqueue.group.enable", Values::Boolean, None, "Without effect: any topic that is not compacted may take the dead letters of queues."),
     key("file.delete.delay.ms", Values::Long(0), Some("60000"), "Without effect: a deleted segment frees its space once nobody reads it."),
     key(FLUSH_MESSAGES, Values::Long(1), Some("1"), "9223372036854775807 means durability=replicated, any other value durability=synced."),
     key("follower.replication.throttled.replicas", Values::Replicas, Some(""), NO_THROTTLE),

@@ -20,6 +20,22 @@ pub struct CoordinatorMetrics {
     /// Fenced members.
     pub fenced: Counter,
     pub transactions: TransactionMetrics,
+    pub queues: QueueMetrics,
+}
+
+/// The work of all queues in the partitions that this broker leads.
+#[derive(Debug)]
+pub struct QueueMetrics {
+    pub accepted: Counter,
+    pub released: Counter,
+    pub rejected: Counter,
+    pub expired: Counter,
+    pub returned: Counter,
+    pub dead: Counter,
+    pub letter_failures: Counter,
+    pub lost: Counter,
+    pub rescanned_bytes: Counter,
+    pub paused_scans: Counter,
 }
 
 /// The transactions that this broker coordinates.
@@ -50,6 +66,7 @@ impl CoordinatorMetrics {
             reloads: counter(names::SHARD_RELOADS),
             fenced: counter(names::FENCED_MEMBERS),
             transactions: TransactionMetrics::new(registry),
+            queues: QueueMetrics::new(registry),
         }
     }
 
@@ -58,6 +75,25 @@ impl CoordinatorMetrics {
         self.loads.increment(1);
         self.load_records.increment(records);
         self.load_seconds.set(took);
+    }
+}
+
+impl QueueMetrics {
+    fn new(registry: &Registry) -> Self {
+        let counter = |metric| registry.counter(metric, &[]);
+        let ended = |outcome| registry.counter(names::QUEUE_OUTCOMES, &[outcome]);
+        Self {
+            accepted: ended("accepted"),
+            released: ended("released"),
+            rejected: ended("rejected"),
+            expired: ended("expired"),
+            returned: ended("returned"),
+            dead: counter(names::QUEUE_DEAD),
+            letter_failures: counter(names::QUEUE_LETTER_FAILURES),
+            lost: counter(names::QUEUE_LOST),
+            rescanned_bytes: counter(names::QUEUE_RESCANNED),
+            paused_scans: counter(names::QUEUE_PAUSED_SCANS),
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use thalweg_protocol::{PartitionIndex, TopicName};
 use super::names::{self, Metric};
 use super::registry::{Registry, amount};
 use crate::group_position::GroupPosition;
+use crate::queue_progress::QueueFigures;
 
 /// Metrics with the single label `group`.
 const OF_GROUP: [&Metric; 8] = [
@@ -42,6 +43,8 @@ struct GroupMetrics {
     deleted: Gauge,
     beyond_end: Gauge,
     held: Gauge,
+    /// One gauge for each state of the records of a queue; empty for other groups.
+    queue: Vec<Gauge>,
     /// Rebalances and commits of the last update.
     last: (u64, u64),
 }
@@ -61,6 +64,8 @@ pub struct GroupShown<'a> {
     pub unknown: usize,
     /// The group's positions in the other partitions.
     pub positions: &'a [GroupPosition],
+    /// The records of a queue in those partitions.
+    pub queue: Option<QueueFigures>,
 }
 
 pub const GROUP_STATES: [&str; 4] = ["empty", "assigning", "reconciling", "stable"];
@@ -78,6 +83,7 @@ impl GroupMetrics {
             deleted: registry.gauge(names::GROUP_DELETED, &[group]),
             beyond_end: registry.gauge(names::GROUP_BEYOND_END, &[group]),
             held: registry.gauge(names::GROUP_HELD, &[group]),
+            queue: Vec::new(),
             last: (0, 0),
         }
     }
@@ -88,6 +94,30 @@ impl GroupMetrics {
         }
         for state in GROUP_STATES {
             registry.remove(names::GROUP_STATE, &[group, state]);
+        }
+        Self::end_queue(registry, group);
+    }
+
+    fn end_queue(registry: &Registry, group: &str) {
+        for state in QueueFigures::STATES {
+            registry.remove(names::QUEUE_RECORDS, &[group, state]);
+        }
+    }
+
+    /// A name may stand for a queue first, and for another group after a deletion.
+    fn show_queue(&mut self, registry: &Registry, group: &str, figures: Option<QueueFigures>) {
+        let Some(figures) = figures else {
+            if !std::mem::take(&mut self.queue).is_empty() {
+                Self::end_queue(registry, group);
+            }
+            return;
+        };
+        if self.queue.is_empty() {
+            let gauge = |state| registry.gauge(names::QUEUE_RECORDS, &[group, state]);
+            self.queue = QueueFigures::STATES.into_iter().map(gauge).collect();
+        }
+        for (gauge, count) in self.queue.iter().zip(figures.counts()) {
+            gauge.set(amount(count));
         }
     }
 
@@ -213,6 +243,7 @@ impl GroupUpdate<'_> {
         }
         if let Some((metrics, last)) = self.current.groups.get_mut(name) {
             metrics.show(group);
+            metrics.show_queue(&self.series.registry, name, group.queue);
             *last = update;
         }
     }
@@ -296,6 +327,7 @@ mod tests {
             commits,
             unknown: 0,
             positions: &[],
+            queue: None,
         }
     }
 

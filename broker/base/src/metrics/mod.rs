@@ -35,7 +35,7 @@ pub use broker::{BrokerMetrics, Metrics};
 pub use clients::{ClientMetrics, KafkaRequests, OpenConnection, OpenConnections};
 pub use compaction::CompactionMetrics;
 pub use connections::{ConnectionMetrics, UnderWay};
-pub use coordinator::{CoordinatorMetrics, TransactionMetrics};
+pub use coordinator::{CoordinatorMetrics, QueueMetrics, TransactionMetrics};
 pub use directories::{DirectoryMetrics, DirectoryState, RecoveryMetrics, SyncMetrics};
 pub use groups::{GROUP_STATES, GroupSeries, GroupShown, GroupUpdate, LagShown};
 pub use health::HealthMetrics;

@@ -398,6 +398,22 @@ metrics! {
     GROUP_LAG_SECONDS = Gauge, "thalweg_group_lag_seconds", Seconds, ["group", "topic", "partition"],
         "Age of the next record that the group will read; 0 at the end. No series while that record cannot be read.";
 
+    // queues
+    QUEUE_RECORDS = Gauge, "thalweg_queue_records", Count, ["group", "state"],
+        "Unfinished records of the queue: ready, locked, delayed, waiting or dead.";
+    QUEUE_OUTCOMES = Counter, "thalweg_queue_outcomes_total", Count, ["outcome"],
+        "Deliveries of queues that have ended: accepted, released, rejected, expired or returned.";
+    QUEUE_DEAD = Counter, "thalweg_queue_dead_records_total", Count, [],
+        "Records that were finished as rejected or out of attempts, with or without a dead letter.";
+    QUEUE_LETTER_FAILURES = Counter, "thalweg_queue_dead_letter_failures_total", Count, [],
+        "Failed attempts to write dead letters; each is repeated.";
+    QUEUE_LOST = Counter, "thalweg_queue_lost_records_total", Count, [],
+        "Offsets that retention deleted before a queue had finished them.";
+    QUEUE_RESCANNED = Counter, "thalweg_queue_rescanned_bytes_total", Bytes, [],
+        "Bytes that queues read again to find the next record of a key.";
+    QUEUE_PAUSED_SCANS = Counter, "thalweg_queue_paused_scans_total", Count, [],
+        "Times that a queue stopped looking for further records in a partition, because it had too many unfinished ones.";
+
     // transactions
     TRANSACTIONS = Counter, "thalweg_transactions_total", Count, ["outcome"],
         "Transactions that this broker has decided as their coordinator: committed, aborted by their producer, timed out, or fenced by an init of their id.";

@@ -245,8 +245,9 @@ fn internal_topics_take_only_harmless_defaults() {
     ];
     let all = overrides(&[safety.as_slice(), harmful.as_slice()].concat());
     let short = [("max.compaction.lag.ms", "3600000"), ("delete.retention.ms", "3600000")];
-    assert_eq!(all.for_internal_topics(), overrides(&[safety.as_slice(), &short].concat()));
-    let large = [("segment.bytes", "64MiB")];
+    let small = [("segment.bytes", "64MiB")];
+    assert_eq!(all.for_internal_topics(), overrides(&[safety.as_slice(), &short, &small].concat()));
+    let large = [("segment.bytes", "256MiB")];
     let expected = overrides(&[large.as_slice(), &short].concat());
     assert_eq!(overrides(&large).for_internal_topics(), expected);
 }

@@ -11,5 +11,6 @@ mod subject;
 
 pub use acls::{Acls, Decision};
 pub use quotas::{QuotaInForce, Quotas};
+pub(crate) use shared_map::SharedMap;
 pub use state::{Access, User};
 pub use subject::Subject;

@@ -10,7 +10,7 @@ use std::{fmt, iter, mem};
 
 /// A clone takes constant time; a lookup or a change takes logarithmic time.
 #[derive(Clone)]
-pub(super) struct SharedMap<K, V>(Option<Arc<Node<K, V>>>);
+pub(crate) struct SharedMap<K, V>(Option<Arc<Node<K, V>>>);
 
 #[derive(Clone)]
 struct Node<K, V> {
@@ -41,16 +41,16 @@ impl<K, V> Node<K, V> {
 }
 
 impl<K, V> SharedMap<K, V> {
-    pub(super) const fn is_empty(&self) -> bool {
+    pub(crate) const fn is_empty(&self) -> bool {
         self.0.is_none()
     }
 
     /// Whether both are clones of one map, and unchanged since.
-    pub(super) fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
     }
 
-    pub(super) fn get<Q: Ord + ?Sized>(&self, wanted: &Q) -> Option<&V>
+    pub(crate) fn get<Q: Ord + ?Sized>(&self, wanted: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
@@ -58,7 +58,7 @@ impl<K, V> SharedMap<K, V> {
     }
 
     /// Like [`get`](Self::get), for a key that exists only in borrowed parts. `compare` compares a stored key with it.
-    pub(super) fn find(&self, compare: impl Fn(&K) -> Ordering) -> Option<&V> {
+    pub(crate) fn find(&self, compare: impl Fn(&K) -> Ordering) -> Option<&V> {
         let mut node = self.0.as_deref()?;
         loop {
             match compare(&node.key) {
@@ -69,7 +69,7 @@ impl<K, V> SharedMap<K, V> {
     }
 
     /// The last entry of those that are at the start of the map and fulfil `is_within`.
-    pub(super) fn last_within(&self, is_within: impl Fn(&K) -> bool) -> Option<(&K, &V)> {
+    pub(crate) fn last_within(&self, is_within: impl Fn(&K) -> bool) -> Option<(&K, &V)> {
         let (mut tree, mut last) = (self, None);
         while let Some(node) = &tree.0 {
             let is_within = is_within(&node.key);
@@ -82,7 +82,7 @@ impl<K, V> SharedMap<K, V> {
     }
 
     /// All entries, in the order of their keys.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         let (mut tree, mut ancestors) = (self, Vec::new());
         iter::from_fn(move || {
             while let Some(node) = &tree.0 {
@@ -96,7 +96,7 @@ impl<K, V> SharedMap<K, V> {
     }
 
     /// The value of one key, or without a key all values.
-    pub(super) fn select<'a>(
+    pub(crate) fn select<'a>(
         &'a self,
         key: Option<&K>,
     ) -> impl Iterator<Item = &'a V> + use<'a, K, V>
@@ -114,7 +114,7 @@ impl<K, V> SharedMap<K, V> {
 
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     /// Replaces the value of `key` with the result of `change`. `None` means that the map has no such entry.
-    pub(super) fn update(&mut self, key: K, change: impl FnOnce(Option<V>) -> Option<V>) {
+    pub(crate) fn update(&mut self, key: K, change: impl FnOnce(Option<V>) -> Option<V>) {
         // The value leaves the map, so that a nested map is not shared with the entry that it replaces.
         if let Some(value) = change(self.remove(&key)) {
             self.insert_new(key, value);
@@ -216,7 +216,7 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for SharedMap<K, V> {
 #[cfg(test)]
 impl<K, V> SharedMap<K, V> {
     /// The values of the nodes that no clone shares.
-    pub(super) fn unshared(&self) -> Vec<&V> {
+    pub(crate) fn unshared(&self) -> Vec<&V> {
         let Some(node) = self.0.as_ref().filter(|node| Arc::strong_count(node) == 1) else {
             return Vec::new();
         };

@@ -12,6 +12,7 @@ mod defaults;
 mod drain;
 mod election;
 mod factor;
+mod group_configs;
 mod isr;
 mod manual_placement;
 mod move_requests;
@@ -68,6 +69,7 @@ pub(crate) use brokers::{
 pub(crate) use cluster_settings::change_settings;
 pub(crate) use defaults::report_defaults;
 pub(crate) use drain::{check_drained, drain};
+pub(crate) use group_configs::change_group_configs;
 pub(crate) use isr::change_isr;
 pub(crate) use move_requests::{finish_moves, move_replicas};
 pub(crate) use placement::Placement;

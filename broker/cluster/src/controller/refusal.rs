@@ -121,6 +121,9 @@ pub enum Refusal {
     /// A setting of the cluster is unknown or repeated, or its value is invalid.
     #[error("cannot change the setting {name:?}: {reason}")]
     ClusterSetting { name: String, reason: String },
+    /// A setting of a group is unknown or repeated, or its value is invalid.
+    #[error("group {group:?}: {reason}")]
+    GroupConfig { group: String, reason: String },
     /// The broker was removed from the cluster.
     #[error(
         "broker {broker} was removed from this cluster, and others have taken over its replicas: to join again as a new broker, start with an empty data folder and `--join`"
@@ -327,9 +330,10 @@ impl Refusal {
                 ErrorCode::InvalidReplicationFactor
             }
             Self::Placement { .. } => ErrorCode::InvalidPlacement,
-            Self::Config { .. } | Self::ConfigNotUpgraded { .. } | Self::ClusterSetting { .. } => {
-                ErrorCode::InvalidConfig
-            }
+            Self::Config { .. }
+            | Self::ConfigNotUpgraded { .. }
+            | Self::ClusterSetting { .. }
+            | Self::GroupConfig { .. } => ErrorCode::InvalidConfig,
             Self::Internal { .. }
             | Self::ForeignCluster { .. }
             | Self::BrokerId { .. }

@@ -12,6 +12,7 @@ use thalweg_protocol::{
 };
 
 use super::cluster_settings::change_settings;
+use super::group_configs::change_group_configs;
 use super::partition_draft::EPOCHS_SKIPPED;
 use super::plan::Plan;
 use super::registration::{RegisteredDirectory, Registration, register};
@@ -46,6 +47,8 @@ pub struct RestoredCluster<'a> {
     pub access: &'a ExportedAccess,
     /// The settings that were set for the whole cluster, such as `balance`.
     pub settings: &'a Configs,
+    /// The settings that were set for each group.
+    pub groups: &'a [(String, Configs)],
     /// The highest producer id in the logs, or [`ProducerId::NONE`].
     pub producer_max: ProducerId,
 }
@@ -112,8 +115,16 @@ pub fn plan_restoration(
     restored: &RestoredCluster<'_>,
     now: TimestampMs,
 ) -> Result<Vec<Record>, Refusal> {
-    let RestoredCluster { cluster, broker, directory, topics, access, settings, producer_max } =
-        *restored;
+    let RestoredCluster {
+        cluster,
+        broker,
+        directory,
+        topics,
+        access,
+        settings,
+        groups,
+        producer_max,
+    } = *restored;
     let registration = Registration {
         cluster,
         broker,
@@ -137,5 +148,9 @@ pub fn plan_restoration(
     let replica = Replica { broker, directory };
     plan.add(topics.iter().map(|topic| topic.following(&defaults).record(&replica)).collect())?;
     plan.add(access.records.clone())?;
+    for (group, configs) in groups {
+        let changes: Vec<_> = configs.clone().into_iter().map(|it| (it.0, Some(it.1))).collect();
+        plan.add(change_group_configs(plan.image(), group, &changes)?)?;
+    }
     Ok(plan.into_records())
 }

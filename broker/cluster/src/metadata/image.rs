@@ -15,6 +15,7 @@ use thalweg_protocol::{
 use super::cluster_settings::ClusterSettings;
 use super::entry_id::{MetadataIndex, Term};
 use super::field::fields;
+use super::group_configs::GroupConfigs;
 use super::moves::Move;
 use super::producer_owners::ProducerOwners;
 use super::request_id::{AnsweredRequest, RequestId};
@@ -371,6 +372,7 @@ pub struct Image {
     pub(crate) broker_epoch_last: BrokerEpoch,
     pub(crate) partition_count: usize,
     pub(crate) access: Access,
+    pub(super) group_configs: GroupConfigs,
 }
 
 impl Default for Image {
@@ -398,6 +400,7 @@ impl Default for Image {
             broker_epoch_last: BrokerEpoch::new(0),
             partition_count: 0,
             access: Access::default(),
+            group_configs: GroupConfigs::default(),
         }
     }
 }
@@ -571,6 +574,10 @@ impl Image {
     /// The user to whom a producer id belongs, if any.
     pub fn producer_owner(&self, id: ProducerId) -> Option<&str> {
         self.producer_owners.owner(id)
+    }
+
+    pub const fn group_configs(&self) -> &GroupConfigs {
+        &self.group_configs
     }
 
     /// The users, ACLs and quotas.

@@ -49,6 +49,9 @@ pub const DEFAULTS_SINCE: u16 = 5;
 /// transactional ids are stored.
 pub const OWNERS_SINCE: u16 = 5;
 
+/// The first version with queues, and with settings of groups.
+pub const QUEUES_SINCE: u16 = 5;
+
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;
 
@@ -183,6 +186,7 @@ kinds! {
     DrainChanged = 30, versions [4];
     SettingsChanged = 31, versions [4];
     ProducerIdsGranted = 32, versions [5];
+    GroupConfigChanged = 33, versions [5];
 }
 
 fields! {
@@ -264,6 +268,13 @@ fields! {
 
     pub struct TopicConfigChanged {
         pub topic: TopicId,
+        /// New values by name; `None` restores the default.
+        pub changes: BTreeMap<String, Option<String>>,
+    }
+
+    /// Settings of a group have changed. The group need not exist.
+    pub struct GroupConfigChanged {
+        pub group: String,
         /// New values by name; `None` restores the default.
         pub changes: BTreeMap<String, Option<String>>,
     }

@@ -78,6 +78,10 @@ impl Image {
             Record::TopicCreated(record) => self.create_topic(record),
             Record::PartitionsAdded(record) => self.add_partitions(record),
             Record::TopicConfigChanged(record) => self.change_config(record),
+            Record::GroupConfigChanged(record) => {
+                self.group_configs.change(&record.group, &record.changes);
+                Ok(())
+            }
             Record::TopicDeleted(record) => self.delete_topic(record.topic),
             Record::TopicsGone(record) => {
                 self.remember_deleted(&record.topics);

@@ -8,9 +8,9 @@ use thalweg_protocol::{BrokerId, ProducerId};
 use super::image::{Image, Topic};
 use super::record::{
     AclsChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated,
-    ClusterRecovered, CredentialsChanged, DrainChanged, ProducerIdsGranted, ProducerIdsReserved,
-    QuotaChanged, Record, RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged,
-    TopicCreated, TopicsGone, VotersChanged, VotersChosen,
+    ClusterRecovered, CredentialsChanged, DrainChanged, GroupConfigChanged, ProducerIdsGranted,
+    ProducerIdsReserved, QuotaChanged, Record, RequestsAnswered, SaltKeyChosen, SettingsChanged,
+    SicknessChanged, TopicCreated, TopicsGone, VotersChanged, VotersChosen,
 };
 use super::voters::Voters;
 use crate::access::Access;
@@ -65,6 +65,10 @@ impl Image {
             ProducerIdsGranted { user: user.to_owned(), first, end }.into()
         }));
         records.extend(access_records(&self.access));
+        records.extend(self.group_configs.iter().map(|(group, configs)| {
+            let changes = configs.iter().map(|(key, value)| (key.clone(), Some(value.clone())));
+            GroupConfigChanged { group: group.to_owned(), changes: changes.collect() }.into()
+        }));
         records
     }
 

@@ -25,6 +25,7 @@ fn restore(producer_max: i64, now: TimestampMs) -> Image {
         topics: &[topic],
         access: &ExportedAccess::default(),
         settings: &entries(&[("heal_after_ms", "2min")]),
+        groups: &[],
         producer_max: ProducerId::new(producer_max),
     };
     let mut plan = Plan::on(&Image::default());

@@ -7,9 +7,9 @@ use thalweg_cluster::{
     AclsChanged, AnsweredRequest, AssignedReplica, Balance, BrokerChanged, BrokerFenceChanged,
     BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered, Configs, ControllerChanged,
     ControllerResponse, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    Endpoint, Factor, FactorChanged, FileMetadataLog, FileMetadataLogOptions, LeaderEpochsRaised,
-    MetadataIndex, MetadataLog, MetadataLogError, MetadataVersionRaised, Move, MoveReason,
-    Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsGranted,
+    Endpoint, Factor, FactorChanged, FileMetadataLog, FileMetadataLogOptions, GroupConfigChanged,
+    LeaderEpochsRaised, MetadataIndex, MetadataLog, MetadataLogError, MetadataVersionRaised, Move,
+    MoveReason, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsGranted,
     ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker, Replica, ReplicaEnd,
     RequestId, RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged, Sickness,
     SicknessChanged, Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId,
@@ -315,6 +315,8 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
         set(BROKER, "topic_defaults.retention.ms", "2000"),
         set(BrokerId::NONE, "topic_defaults.retention.ms", "-1"),
     ];
+    let changes = [("share.ordering", Some("key")), ("share.retry.backoff.ms", None)];
+    let changes = changes.map(|(name, value)| (name.to_owned(), value.map(str::to_owned)));
     let sickness = Some(Sickness::PacketLoss);
     let (first, end) = (ProducerId::new(1_000), ProducerId::new(2_000));
     vec![
@@ -324,6 +326,7 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
             SicknessChanged { broker: BROKER, epoch: BrokerEpoch::new(2), sickness }.into(),
             ProducerIdsReserved { broker: BROKER, next: end }.into(),
             ProducerIdsGranted { user: "billing".to_owned(), first, end }.into(),
+            GroupConfigChanged { group: "mail".to_owned(), changes: changes.into() }.into(),
         ],
     ]
 }
