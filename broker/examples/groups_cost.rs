@@ -63,6 +63,10 @@ impl Topics for OneTopic {
         false
     }
 
+    fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
+        self.with_id(at.topic).map(|_| LeaderEpoch::FIRST)
+    }
+
     fn log_end(&self, _at: TopicPartition) -> Option<Offset> {
         None
     }
@@ -113,6 +117,8 @@ impl Bench {
             user: None,
             has_current_lease: true,
             is_upgraded: true,
+            has_queues: true,
+            save_bytes_elsewhere: 0,
         };
         let round = self.state.round(requests, &context);
         round.answers.into_iter().map(|answer| answer.expect("a good question")).collect()

@@ -4,7 +4,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{GroupEpoch, Offset, PartitionIndex, TopicPartition};
+use thalweg_base::QueueProgress;
+use thalweg_protocol::{GroupEpoch, Offset, TopicPartition};
 
 use crate::error::GroupError;
 use crate::member::Member;
@@ -31,6 +32,8 @@ pub struct GroupFigures {
     pub commits: u64,
     /// The committed offset of each partition that it reads; [`Offset::NONE`] if there is none.
     pub offsets: Vec<(TopicPartition, Offset)>,
+    /// For a queue, its progress in each of those partitions.
+    pub queue: Option<Vec<QueueProgress>>,
 }
 
 impl Groups {
@@ -81,18 +84,20 @@ impl Groups {
 
     /// The figures of all groups.
     pub fn figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
-        let figures = |(name, group): (&Name, &Group)| GroupFigures {
-            group: Arc::clone(name),
-            state: group.state(),
-            members: group.count(),
-            rebalances: group.figures.rebalances,
-            stall: group.figures.stall(context.now),
-            commits: group.figures.commits,
-            offsets: group
-                .read_partitions(&group.classic_owners(context.topics), context.topics)
-                .iter()
-                .map(|at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset)))
-                .collect(),
+        let figures = |(name, group): (&Name, &Group)| {
+            let read = group.read_partitions(&group.classic_owners(context.topics), context.topics);
+            let committed = |at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset));
+            let progress = || read.iter().filter_map(|at| group.progress(at)).collect();
+            GroupFigures {
+                group: Arc::clone(name),
+                state: group.state(),
+                members: group.count(),
+                rebalances: group.figures.rebalances,
+                stall: group.figures.stall(context.now),
+                commits: group.figures.commits,
+                offsets: read.iter().map(committed).collect(),
+                queue: group.is_queue().then(progress),
+            }
         };
         self.groups.iter().map(figures).collect()
     }
@@ -114,11 +119,7 @@ impl Group {
         let mut all: Vec<TopicPartition> = known.chain(awaited).filter(exists).collect();
         if self.epoch() > GroupEpoch::new(0) {
             let ids: BTreeSet<_> = all.iter().map(|at| at.topic).collect();
-            for topic in ids.into_iter().filter_map(|id| topics.with_id(id)) {
-                let count = i32::try_from(topic.partitions).unwrap_or(i32::MAX);
-                let partitions = (0..count).map(PartitionIndex::new);
-                all.extend(partitions.map(|partition| TopicPartition::new(topic.id, partition)));
-            }
+            all.extend(Partitions::of_topics(&ids, topics).iter());
         }
         all.into_iter().collect()
     }
@@ -138,6 +139,8 @@ impl Group {
             lag_records: -1,
             lag_ms: -1,
             owner: owner(&at),
+            progress: self.progress(at),
+            figures: None,
         };
         self.read_partitions(&classic_owners, topics).iter().map(described).collect()
     }

@@ -144,6 +144,21 @@ pub enum GroupError {
         /// The protocol of its members.
         kind: GroupKind,
     },
+    /// A consumer has joined a queue, or a commit is not meant as a reset.
+    #[error(
+        "group {group:?} is a queue, which takes neither consumers nor commits; use a worker or a share consumer, or another group"
+    )]
+    IsQueue { group: String },
+    #[error(
+        "group {group:?} is no queue; `thalweg queue create` turns a group without members into a queue"
+    )]
+    NotQueue { group: String },
+    #[error("there is no queue {group:?}; create it with `thalweg queue create`")]
+    UnknownQueue { group: String },
+    #[error(
+        "queues need metadata version 5; run `thalweg cluster upgrade` once all brokers have this release"
+    )]
+    QueuesNeedUpgrade,
     /// The classic members have no common protocol with this one.
     #[error("group {group:?}: {what}")]
     Protocols {
@@ -197,7 +212,8 @@ impl GroupError {
         match self {
             Self::InvalidGroup { .. } => ErrorCode::InvalidGroup,
             Self::InvalidRequest { .. } => ErrorCode::InvalidRequest,
-            Self::UnknownGroup { .. } => ErrorCode::UnknownGroup,
+            Self::QueuesNeedUpgrade => ErrorCode::UnsupportedVersion,
+            Self::UnknownGroup { .. } | Self::UnknownQueue { .. } => ErrorCode::UnknownGroup,
             Self::UnknownMember { .. } => ErrorCode::UnknownMember,
             Self::FencedMemberEpoch { .. } => ErrorCode::FencedMemberEpoch,
             Self::WrongGeneration { .. } => ErrorCode::IllegalGeneration,
@@ -212,7 +228,10 @@ impl GroupError {
             Self::NotOwned { .. } => ErrorCode::NotOwned,
             Self::UnknownTopic { .. } => ErrorCode::UnknownTopic,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
-            Self::Kind { .. } | Self::Protocols { .. } => ErrorCode::GroupKind,
+            Self::Kind { .. }
+            | Self::Protocols { .. }
+            | Self::IsQueue { .. }
+            | Self::NotQueue { .. } => ErrorCode::GroupKind,
             Self::SessionTimeout { .. } => ErrorCode::InvalidSessionTimeout,
             Self::Rebalancing { .. } => ErrorCode::RebalanceInProgress,
             Self::TooManyBytes { .. } => ErrorCode::Overloaded,

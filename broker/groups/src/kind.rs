@@ -1,4 +1,4 @@
-//! The two kinds of groups.
+//! The kinds of groups, and of their members.
 
 use std::fmt;
 
@@ -9,6 +9,18 @@ pub enum GroupKind {
     Consumer,
     /// The members assign partitions among themselves, by Kafka's classic protocol.
     Classic,
+    /// A queue: all members get single records of all partitions.
+    Share,
+}
+
+/// The kind of member that sends a heartbeat.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    Consumer,
+    /// A worker of an existing queue.
+    Worker,
+    /// A worker of Kafka's clients, whose join creates a missing queue.
+    ShareConsumer,
 }
 
 impl fmt::Display for GroupKind {
@@ -16,6 +28,7 @@ impl fmt::Display for GroupKind {
         f.write_str(match self {
             Self::Consumer => "consumer",
             Self::Classic => "classic",
+            Self::Share => "share",
         })
     }
 }

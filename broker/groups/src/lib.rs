@@ -8,7 +8,7 @@
 //!
 //! Invariants: a partition has at most one owner in a group, and gets a new one only after the old one has released it
 //! or was fenced; a commit is accepted only in its member's current epoch; loading restores exactly the stored state.
-//! The modules `transaction` and `pending_offsets` state their own invariants.
+//! The modules `transaction`, `pending_offsets` and `share` state their own invariants.
 
 pub mod assignor;
 mod classic;
@@ -36,6 +36,7 @@ mod round;
 mod sessions;
 mod shard_state;
 mod shards;
+mod share;
 mod shares;
 mod state;
 mod stored;
@@ -50,8 +51,8 @@ pub use classic::{
 pub use client_info::ClientInfo;
 pub use describe::GroupFigures;
 pub use error::GroupError;
-pub use kind::GroupKind;
-pub use limits::check_group;
+pub use kind::{GroupKind, Role};
+pub use limits::{check_group, check_queue_name};
 pub use options::{GroupContext, GroupOptions, TopicFacts, Topics};
 pub use partitions::Partitions;
 pub use pending_offsets::{LastMarker, PendingOffset};
@@ -65,6 +66,10 @@ pub use round::Round;
 pub use sessions::{Fenced, SESSION_CHECK};
 pub use shard_state::ShardState;
 pub use shards::shard_of;
+pub use share::{
+    Basis, ENTRIES_BYTES_MAX, Opened, QueueCall, QueueReply, QueueStart, Save, ShareStep,
+    StepOutcome,
+};
 pub use shares::{OtherShards, ShareKind, UserCounts};
 pub use state::Groups;
 pub use stored::{Current, StoredGroup, StoredMember};

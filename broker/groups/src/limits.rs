@@ -10,6 +10,9 @@ use crate::state::{Group, Groups};
 /// The maximum length of a group's name, in bytes: that of any text in Kafka's protocol.
 const GROUP_BYTES_MAX: usize = 32_767;
 
+/// The maximum length of a queue's name, in bytes.
+const QUEUE_BYTES_MAX: usize = 255;
+
 /// The lengths of names that coordinators serve below metadata version 4.
 const EARLIER_GROUP_BYTES: RangeInclusive<usize> = 1..=255;
 
@@ -36,6 +39,22 @@ pub(crate) fn check_named_group(name: &str) -> Result<(), GroupError> {
         return Err(GroupError::InvalidGroup { found: 0, max: GROUP_BYTES_MAX });
     }
     check_group(name)
+}
+
+/// Checks the length of a queue's name, which each of its saves and dead letters repeats.
+pub fn check_queue_name(name: &str) -> Result<(), GroupError> {
+    if name.is_empty() || name.len() > QUEUE_BYTES_MAX {
+        return Err(GroupError::InvalidGroup { found: name.len(), max: QUEUE_BYTES_MAX });
+    }
+    Ok(())
+}
+
+/// Checks that the cluster can have a queue with this name.
+pub(crate) fn check_queue(name: &str, context: &GroupContext<'_>) -> Result<(), GroupError> {
+    if !context.has_queues {
+        return Err(GroupError::QueuesNeedUpgrade);
+    }
+    check_queue_name(name)
 }
 
 /// Checks the number of partitions in a request.

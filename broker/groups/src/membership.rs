@@ -7,7 +7,7 @@ use thalweg_protocol::MemberEpoch;
 
 use crate::assignor::assignor;
 use crate::error::GroupError;
-use crate::kind::GroupKind;
+use crate::kind::{GroupKind, Role};
 use crate::limits::{check_count, check_named_group};
 use crate::member::Member;
 use crate::options::GroupContext;
@@ -49,21 +49,39 @@ impl Groups {
     pub(crate) fn enter(
         &mut self,
         beat: &Heartbeat,
+        role: Role,
         context: &GroupContext<'_>,
     ) -> Result<Entered, GroupError> {
         check_named_group(&beat.group)?;
+        self.check_role(beat, role, context)?;
         self.check(beat)?;
         let claim = match beat.epoch {
             MemberEpoch::LEAVE => return Ok(Entered::Left(self.leave(beat))),
             MemberEpoch::LEAVE_FOR_A_WHILE => {
                 return self.leave_for_a_while(beat, context).map(Entered::Left);
             }
-            MemberEpoch::JOIN => self.join(beat, context).map(|()| EpochClaim::Join)?,
+            MemberEpoch::JOIN => self.join(beat, role, context).map(|()| EpochClaim::Join)?,
             epoch if epoch > MemberEpoch::JOIN => self.renew(beat, context)?,
             epoch => return Err(invalid(beat, format!("{epoch} is not a member epoch"))),
         };
         self.note_viewer(beat, context.topics);
         Ok(Entered::Member(claim))
+    }
+
+    /// Checks that consumers stay out of queues, and workers out of other groups.
+    fn check_role(
+        &self,
+        beat: &Heartbeat,
+        role: Role,
+        context: &GroupContext<'_>,
+    ) -> Result<(), GroupError> {
+        if role == Role::Consumer {
+            return self.refuse_queue(&beat.group);
+        }
+        match self.queue(&beat.group, context) {
+            Err(GroupError::UnknownQueue { .. }) if role == Role::ShareConsumer => Ok(()),
+            found => found.map(drop),
+        }
     }
 
     /// Checks a heartbeat as far as possible without its group.
@@ -106,7 +124,12 @@ impl Groups {
         Ok(())
     }
 
-    fn join(&mut self, beat: &Heartbeat, context: &GroupContext<'_>) -> Result<(), GroupError> {
+    fn join(
+        &mut self,
+        beat: &Heartbeat,
+        role: Role,
+        context: &GroupContext<'_>,
+    ) -> Result<(), GroupError> {
         if !beat.has_subscription() {
             return Err(invalid(beat, "a joining member must send its subscription".to_owned()));
         }
@@ -128,7 +151,11 @@ impl Groups {
         }
         // Compile the pattern last, after every check that can reject the join.
         let pattern = self.compile(&beat.group, &stored.subscription)?;
-        self.make_consumer(&group);
+        if role == Role::Consumer {
+            self.make_consumer(&group);
+        } else {
+            self.make_queue(&group, context.wall);
+        }
         if let Some(before) = before {
             self.take_over(&group, &before, &id);
         }

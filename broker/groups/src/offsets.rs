@@ -57,6 +57,7 @@ impl Groups {
         let check_name = if commit.is_strict { check_named_group } else { check_group };
         check_name(&commit.group)?;
         check_written(&commit.group, commit.items.len())?;
+        self.refuse_queue(&commit.group)?;
         self.check_classic_writer(commit, is_transactional, context)?;
         let known = self.groups.get(commit.group.as_str());
         let mut stale = None;
@@ -96,6 +97,14 @@ impl Groups {
         Ok(each)
     }
 
+    /// Keeps consumers out of a queue. Their commits would finish records that no worker has seen.
+    pub(crate) fn refuse_queue(&self, name: &str) -> Result<(), GroupError> {
+        if self.groups.get(name).is_some_and(Group::is_queue) {
+            return Err(GroupError::IsQueue { group: name.to_owned() });
+        }
+        Ok(())
+    }
+
     /// The shared name of a group that gets an offset. Creates the group if it does not exist.
     pub(crate) fn group_for_offsets(&mut self, name: &str, wall: TimestampMs) -> Name {
         if let Some((name, _)) = self.groups.get_key_value(name) {
@@ -120,7 +129,7 @@ impl Groups {
         }
     }
 
-    fn check_item(
+    pub(crate) fn check_item(
         &self,
         group: Option<&Group>,
         commit: &Commit,
@@ -232,6 +241,7 @@ impl Groups {
         let name = Arc::clone(name);
         let offsets: Partitions = group.offsets.keys().copied().collect();
         for at in offsets.iter() {
+            self.forget_saves(&name, at);
             self.write(Record::Offset(Arc::clone(&name), at, None));
         }
         self.forget_group(&name);
@@ -273,6 +283,7 @@ impl Groups {
 
     pub(crate) fn forget_offset(&mut self, name: &Name, at: TopicPartition) {
         self.write_pending(name, at, Vec::new());
+        self.forget_saves(name, at);
         let known = self.groups.get(name).is_some_and(|group| group.offsets.contains_key(&at));
         if known {
             self.write(Record::Offset(Arc::clone(name), at, None));
@@ -284,7 +295,7 @@ impl Groups {
     /// Deletes the offsets of groups that have had no members for longer than the retention time.
     pub(crate) fn expire_offsets(&mut self, wall: TimestampMs) {
         let mut expired = Vec::new();
-        for (name, group) in &self.groups {
+        for (name, group) in self.groups.iter().filter(|(_, group)| !group.is_queue()) {
             let kept = self.options.retention_of(name);
             let kept_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
             let Some(empty_since) = group.empty_since(wall) else { continue };

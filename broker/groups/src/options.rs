@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thalweg_base::config::GroupsConfig;
 use thalweg_base::{Millis, Monotonic};
-use thalweg_protocol::{Offset, TimestampMs, TopicId, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
 use crate::shares::OtherShards;
 
@@ -33,6 +33,8 @@ pub struct GroupOptions {
     pub groups_max: usize,
     /// The maximum length of commit metadata, in bytes.
     pub metadata_bytes_max: usize,
+    /// The size of all saves of one broker beyond which the scans of their queues pause.
+    pub save_bytes_max: usize,
     /// The retention time of offsets in a group without members.
     pub offsets_retention: Duration,
     /// Retention times of single groups. A name that ends in `*` is a prefix. The first match applies.
@@ -63,6 +65,7 @@ impl GroupOptions {
             members_all_max: count(config.members_all_max),
             groups_max: count(config.groups_max),
             metadata_bytes_max: count(config.metadata_bytes_max),
+            save_bytes_max: 128 * 1024 * 1024,
             offsets_retention: config.offsets_retention_ms.duration(),
             offsets_retention_overrides: own
                 .map(|own| (own.group.clone(), own.time.duration()))
@@ -116,6 +119,9 @@ pub trait Topics: Sync {
 
     /// The log end offset of a partition; `None` if this broker does not lead it.
     fn log_end(&self, at: TopicPartition) -> Option<Offset>;
+
+    /// The leader epoch of a partition in the metadata; `None` if the partition is unknown.
+    fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch>;
 }
 
 /// The context of a request: the time, the topics, and the sizes of other shards.
@@ -132,6 +138,8 @@ pub struct GroupContext<'a> {
     pub members_elsewhere: usize,
     /// The size of subscriptions and assignments of classic members in other shards of this broker.
     pub classic_bytes_elsewhere: usize,
+    /// The size of the saves in other shards of this broker.
+    pub save_bytes_elsewhere: usize,
     /// The number of transactional ids in other shards of this broker.
     pub transactional_ids_elsewhere: usize,
     /// The parts that users have in those groups and ids; `None` if there are no other shards.
@@ -142,6 +150,8 @@ pub struct GroupContext<'a> {
     pub has_current_lease: bool,
     /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release reads these records.
     pub is_upgraded: bool,
+    /// Whether the cluster has metadata version 5, which queues need.
+    pub has_queues: bool,
 }
 
 impl GroupContext<'_> {

@@ -11,6 +11,16 @@ pub struct Partitions(Vec<TopicPartition>);
 impl Partitions {
     pub const NONE: Self = Self(Vec::new());
 
+    /// All partitions of those topics that exist.
+    pub fn of_topics<'a>(ids: impl IntoIterator<Item = &'a TopicId>, topics: &dyn Topics) -> Self {
+        let existing = ids.into_iter().filter_map(|id| topics.with_id(*id));
+        let partitions = existing.flat_map(|topic| {
+            let at = move |index| TopicPartition::new(topic.id, PartitionIndex::new(index));
+            (0..).take(topic.partitions).map(at)
+        });
+        partitions.collect()
+    }
+
     pub fn contains(&self, at: TopicPartition) -> bool {
         self.0.binary_search(&at).is_ok()
     }

@@ -50,7 +50,7 @@ impl Groups {
         let Some(group) = self.groups.get_mut(name) else { return };
         group.topics.clear();
         group.classic.reset();
-        if group.offsets.is_empty() && self.pending_offsets.count(name) == 0 {
+        if group.offsets.is_empty() && !group.is_queue() && self.pending_offsets.count(name) == 0 {
             self.ended.insert(Arc::clone(name), context.now);
             return self.forget_group(name);
         }
@@ -74,11 +74,16 @@ impl Groups {
         let Some(group) = self.groups.get_mut(name) else { return };
         let Some(stored) = group.stored.clone() else { return };
         let assignor = group.preferred_assignor();
-        let targets = group.assign(assignor);
+        // The members of a queue own nothing.
+        let (targets, assignor) = if group.is_queue() {
+            (Vec::new(), "")
+        } else {
+            (group.assign(assignor), assignor.name())
+        };
         let moved = !targets.is_empty();
         if moved || group.changed || stored.empty_since.is_some() {
             group.figures.rebalances += u64::from(moved);
-            let (epoch, assignor) = (after(stored.epoch), assignor.name().to_owned());
+            let (epoch, assignor) = (after(stored.epoch), assignor.to_owned());
             let stored = StoredGroup { epoch, assignor, empty_since: None, ..stored };
             self.write(Record::Group(Arc::clone(name), Some(stored)));
         }
@@ -161,8 +166,10 @@ impl Groups {
 
     /// The current state of a member. Contains its partitions until it reports that it owns them.
     fn assignment(&self, beat: &Heartbeat, topics: &dyn Topics) -> Option<HeartbeatAnswer> {
-        let member = self.groups.get(beat.group.as_str())?.members.get(beat.member.as_str())?;
-        let assigned = &member.current.assigned;
+        let group = self.groups.get(beat.group.as_str())?;
+        let member = group.members.get(beat.member.as_str())?;
+        let shared = group.is_queue().then(|| Partitions::of_topics(&member.topics, topics));
+        let assigned = shared.as_ref().unwrap_or(&member.current.assigned);
         let is_known = member.reported.as_ref() == Some(assigned);
         Some(HeartbeatAnswer {
             epoch: member.current.epoch,

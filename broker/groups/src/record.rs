@@ -3,12 +3,13 @@
 //! A key starts with its kind, a value with its version, each a `u16`. `docs/disk-format.md` describes them, and golden
 //! files pin them. Both kinds of groups share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones.
 //! Kinds 9 to 12 are for transactions, and exist only from metadata version 4 on. Kinds 13 and 14 name
-//! creators, from version 5 on.
+//! creators, and kind 15 is the save of a queue, from version 5 on.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
+use thalweg_protocol::native::Wire;
 use thalweg_protocol::{ProducerId, TopicPartition};
 
 use crate::classic::{
@@ -20,6 +21,7 @@ use crate::pending_offsets::{
     LastMarker, PendingOffset, put_last_marker, put_pending, take_last_marker, take_pending,
 };
 use crate::request::CommittedOffset;
+use crate::share::Save;
 use crate::stored::{
     Current, StoredGroup, StoredMember, put_current, put_group, put_i64, put_member, put_offset,
     put_partition, put_partitions, take_current, take_group, take_i64, take_member, take_offset,
@@ -61,6 +63,8 @@ pub enum Record {
     GroupCreator(Name, Option<Name>),
     /// The user for whom a transactional id counts.
     TransactionCreator(Name, Option<Name>),
+    /// A save of a queue in a partition, by its slot.
+    Save(Name, TopicPartition, u8, Option<Save>),
 }
 
 /// Why a record cannot be read.
@@ -88,6 +92,7 @@ const LAST_MARKER: u16 = 11;
 const BARRIER: u16 = 12;
 const GROUP_CREATOR: u16 = 13;
 const TRANSACTION_CREATOR: u16 = 14;
+const SAVE: u16 = 15;
 
 /// The version of all values so far.
 const VERSION: u16 = 0;
@@ -110,6 +115,7 @@ impl Record {
                 | Self::LastMarker(_, None)
                 | Self::GroupCreator(_, None)
                 | Self::TransactionCreator(_, None)
+                | Self::Save(_, _, _, None)
         )
     }
 
@@ -141,6 +147,10 @@ impl Record {
                 writer.u16(LAST_MARKER);
                 put_i64(&mut writer, producer.get());
             }
+            Self::Save(group, at, slot, _) => {
+                put_partition_key(&mut writer, SAVE, group, *at);
+                writer.u8(*slot);
+            }
             Self::Barrier => writer.u16(BARRIER),
             Self::GroupCreator(group, _) => put_key(&mut writer, GROUP_CREATOR, group),
             Self::TransactionCreator(id, _) => put_key(&mut writer, TRANSACTION_CREATOR, id),
@@ -164,6 +174,7 @@ impl Record {
             Self::Transaction(_, value) => put_transaction(&mut writer, value.as_ref()?),
             Self::PendingOffsets(_, _, value) => put_pending(&mut writer, value.as_ref()?),
             Self::LastMarker(_, value) => put_last_marker(&mut writer, (*value)?),
+            Self::Save(_, _, _, value) => value.as_ref()?.encode(&mut writer),
             Self::Barrier => {}
             Self::GroupCreator(_, user) | Self::TransactionCreator(_, user) => {
                 writer.text(user.as_ref()?);
@@ -176,7 +187,7 @@ impl Record {
     pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<Self>, RecordError> {
         let mut key = Reader::new(key);
         let kind = key.u16("key.kind")?;
-        if !(OFFSET..=TRANSACTION_CREATOR).contains(&kind) {
+        if !(OFFSET..=SAVE).contains(&kind) {
             return Ok(None);
         }
         let mut value = value.map(|value| open(kind, value)).transpose()?;
@@ -213,6 +224,10 @@ impl Record {
             GROUP => Self::Group(group, take(value, take_group)?),
             GROUP_CREATOR => Self::GroupCreator(group, take(value, take_user)?),
             GENERATION => Self::Generation(group, take(value, take_generation)?),
+            SAVE => {
+                let (at, slot) = (take_partition(key)?, key.u8("key.slot")?);
+                Self::Save(group, at, slot, take(value, |it| Save::decode(it, "save"))?)
+            }
             PENDING_OFFSETS => {
                 Self::PendingOffsets(group, take_partition(key)?, take(value, take_pending)?)
             }

@@ -7,12 +7,12 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use thalweg_protocol::{TopicId, TopicPartition};
+use thalweg_protocol::{Offset, TopicId, TopicPartition};
 
 use crate::options::{GroupContext, TopicFacts, Topics};
 use crate::record::{Name, Record};
 use crate::request::CommittedOffset;
-use crate::state::{Groups, OffsetTopic};
+use crate::state::{Group, Groups, OffsetTopic};
 
 impl Groups {
     /// Remembers the name of a topic with offsets, because nobody knows it once the topic is deleted.
@@ -71,7 +71,11 @@ impl Groups {
         let exists = usize::try_from(at.partition.get()).is_ok_and(|it| it < newer.partitions);
         let group = self.groups.get(name);
         if exists && group.is_some_and(|group| !group.offsets.contains_key(&replacement)) {
-            let none = CommittedOffset { commit_time: context.wall, ..CommittedOffset::NONE };
+            // A queue must not skip the records that arrive before its leader opens the partition.
+            let offset =
+                if group.is_some_and(Group::is_queue) { Offset::ZERO } else { Offset::NONE };
+            let none =
+                CommittedOffset { offset, commit_time: context.wall, ..CommittedOffset::NONE };
             self.write(Record::Offset(Arc::clone(name), replacement, Some(none)));
             self.remember_name(newer.id, context.topics);
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use thalweg_base::{QueueFigures, QueueProgress};
 use thalweg_protocol::{
     GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerId, ProducerPair,
     TimestampMs, TopicId, TopicPartition, TransactionNumber,
@@ -12,7 +13,8 @@ use thalweg_protocol::{
 use crate::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup, Synced};
 use crate::client_info::ClientInfo;
 use crate::error::GroupError;
-use crate::kind::GroupKind;
+use crate::kind::{GroupKind, Role};
+use crate::share::{QueueCall, QueueReply, QueueStart};
 use crate::transaction::{
     Confirmation, ConnectionNumber, DescribedTransaction, Outcome, TransactionFilter,
     TransactionRequest,
@@ -275,12 +277,23 @@ pub struct DescribedOffset {
     pub lag_ms: i64,
     /// The member that owns the partition; empty if it has no owner.
     pub owner: String,
+    /// The progress of a queue.
+    pub progress: Option<QueueProgress>,
+    /// The unfinished records of a queue, once its lag is known.
+    pub figures: Option<QueueFigures>,
 }
 
 /// A request to a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     Heartbeat(Heartbeat),
+    /// The heartbeat of a member of a queue, which has neither an instance nor a pattern.
+    QueueHeartbeat(Heartbeat, Role),
+    StartQueue(Commit, QueueStart),
+    /// The opens and saves of a leader.
+    Queue(QueueCall),
+    /// Lists the topics in which a group has offsets or subscriptions.
+    Topics(String),
     Join(Box<JoinGroup>),
     Sync(SyncGroup),
     ClassicHeartbeat(ClassicHeartbeat),
@@ -319,6 +332,8 @@ impl Request {
         use TransactionRequest::{End, Init};
         match self {
             Self::Heartbeat(_)
+            | Self::QueueHeartbeat(..)
+            | Self::StartQueue(..)
             | Self::Join(_)
             | Self::Commit(_)
             | Self::CommitInTransaction(_)
@@ -332,14 +347,18 @@ impl Request {
     /// The group or the transactional id of the request; empty if it concerns the whole shard.
     pub fn shard_key(&self) -> &str {
         match self {
-            Self::Heartbeat(beat) => &beat.group,
+            Self::Heartbeat(beat) | Self::QueueHeartbeat(beat, _) => &beat.group,
+            Self::Queue(call) => &call.group,
             Self::Join(join) => &join.group,
             Self::Sync(sync) => &sync.group,
             Self::ClassicHeartbeat(beat) => &beat.group,
             Self::Leave(leave) => &leave.group,
-            Self::Commit(commit) => &commit.group,
+            Self::Commit(commit) | Self::StartQueue(commit, _) => &commit.group,
             Self::FetchOffsets(fetch) => &fetch.group,
-            Self::Describe(name) | Self::Delete(name) | Self::Transaction(name, _) => name,
+            Self::Describe(name)
+            | Self::Topics(name)
+            | Self::Delete(name)
+            | Self::Transaction(name, _) => name,
             Self::DeleteOffsets(delete) => &delete.group,
             Self::CommitInTransaction(request) => &request.commit.group,
             Self::OfUser(_, request) => request.shard_key(),
@@ -416,4 +435,6 @@ pub enum Answer {
     Suspects(Vec<(ProducerId, TransactionNumber)>),
     /// Whether the orphan still had pending offsets.
     OrphanAborted(bool),
+    Queue(QueueReply),
+    Topics(Vec<TopicId>),
 }

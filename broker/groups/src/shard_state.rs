@@ -7,10 +7,11 @@ use thalweg_foundation::invariants::Violation;
 
 use crate::describe::GroupFigures;
 use crate::error::GroupError;
+use crate::kind::Role;
 use crate::membership::Entered;
 use crate::options::{GroupContext, GroupOptions};
 use crate::record::{Name, Record};
-use crate::request::{Answer, PendingId, Request};
+use crate::request::{Answer, Heartbeat, PendingId, Request};
 use crate::round::{Round, Step};
 use crate::shares::{ShareKind, UserCounts};
 use crate::state::Groups;
@@ -59,11 +60,13 @@ impl ShardState {
         }
         let Self { groups, transactions } = self;
         Step::Answered(match request {
-            Request::Heartbeat(beat) => match groups.enter(&beat, context) {
-                Ok(Entered::Member(claim)) => return Step::Advance(Box::new(beat), claim),
-                Ok(Entered::Left(answer)) => Ok(Answer::Heartbeat(answer)),
-                Err(error) => Err(error),
-            },
+            Request::Heartbeat(beat) => return enter(groups, beat, Role::Consumer, context),
+            Request::QueueHeartbeat(beat, role) => return enter(groups, beat, role, context),
+            Request::StartQueue(commit, start) => {
+                groups.start_queue(&commit, start, context).map(Answer::Done)
+            }
+            Request::Queue(call) => groups.answer_leader(call, context).map(Answer::Queue),
+            Request::Topics(name) => Ok(Answer::Topics(groups.topics_of(&name))),
             Request::OfUser(user, request) => return self.begin_for(user, *request, context),
             Request::Describe(name) => return Step::Describe(name),
             Request::List(states) => return Step::List(states),
@@ -202,5 +205,13 @@ impl ShardState {
 
     pub fn transaction_figures(&self, context: &GroupContext<'_>) -> TransactionFigures {
         self.transactions.figures(context.wall)
+    }
+}
+
+fn enter(groups: &mut Groups, beat: Heartbeat, role: Role, context: &GroupContext<'_>) -> Step {
+    match groups.enter(&beat, role, context) {
+        Ok(Entered::Member(claim)) => Step::Advance(Box::new(beat), claim),
+        Ok(Entered::Left(answer)) => Step::Answered(Ok(Answer::Heartbeat(answer))),
+        Err(error) => Step::Answered(Err(error)),
     }
 }

@@ -31,6 +31,7 @@ use crate::pending::PendingRequests;
 use crate::pending_offsets::PendingOffsets;
 use crate::record::{Name, Record};
 use crate::request::{CommittedOffset, GroupState};
+use crate::share::{Save, SaveChain};
 use crate::shares::{Creators, ShareKind};
 use crate::stored::StoredGroup;
 
@@ -44,6 +45,8 @@ pub struct Groups {
     pub(crate) members: usize,
     /// The size of the stored subscriptions and assignments of classic members.
     pub(crate) classic_bytes: usize,
+    /// The size of the saves of all queues.
+    pub(crate) save_bytes: usize,
     /// Requests that get their response in a later round.
     pub(crate) pending: PendingRequests,
     pub(crate) reserved: ReservedIds,
@@ -81,6 +84,8 @@ pub(crate) struct Group {
     pub(crate) changed: bool,
     /// The members of a classic group.
     pub(crate) classic: Classic,
+    /// The saves of a queue.
+    pub(crate) saves: BTreeMap<TopicPartition, SaveChain>,
     pub(crate) figures: Figures,
 }
 
@@ -134,6 +139,9 @@ impl Group {
 
     /// The number of subscribed partitions without an owner.
     pub(crate) fn unowned(&self) -> usize {
+        if self.kind() == GroupKind::Share {
+            return 0;
+        }
         let wanted: usize = self.topics.values().sum();
         let there = |at: &&TopicPartition| self.topics.contains_key(&at.topic);
         wanted.saturating_sub(self.owners.keys().filter(there).count())
@@ -166,6 +174,7 @@ impl Groups {
             creators: Creators::new(ShareKind::Groups),
             members: 0,
             classic_bytes: 0,
+            save_bytes: 0,
             pending: PendingRequests::default(),
             reserved: ReservedIds::default(),
             ended: EndedGroups::default(),
@@ -198,6 +207,11 @@ impl Groups {
     /// The size of all subscriptions and assignments of classic members, including joining ones.
     pub const fn classic_bytes(&self) -> usize {
         self.classic_bytes + self.pending.bytes()
+    }
+
+    /// The size of the saves of all queues.
+    pub const fn save_bytes(&self) -> usize {
+        self.save_bytes
     }
 
     /// Whether the member exists and this is its current or previous epoch.
@@ -255,7 +269,7 @@ impl Groups {
         let is_half = |m: &Member| m.stored.is_none() || m.current.epoch == MemberEpoch::JOIN;
         let half = |(id, member): (&Name, &Member)| is_half(member).then(|| Arc::clone(id));
         let halves: Vec<Name> = group.members.iter().filter_map(half).collect();
-        let unnamed = group.stored.is_none();
+        let (unnamed, has_saves) = (group.stored.is_none(), !group.saves.is_empty());
         let classic = group.classic.members.iter().filter(|(_, member)| member.stored.is_none());
         let classic: Vec<Name> = classic.map(|(id, _)| Arc::clone(id)).collect();
         for member in classic {
@@ -266,7 +280,9 @@ impl Groups {
             self.change(name);
         }
         if unnamed {
-            self.write(Record::Group(Arc::clone(name), Some(Self::fresh(Some(wall)))));
+            let queue = || StoredGroup::queue(GroupEpoch::new(1), wall);
+            let stored = if has_saves { queue() } else { Self::fresh(Some(wall)) };
+            self.write(Record::Group(Arc::clone(name), Some(stored)));
         }
     }
 
@@ -321,6 +337,7 @@ impl Groups {
                     self.members -= group.members.len() + group.classic.members.len();
                     let classic = group.classic.members.values();
                     self.classic_bytes -= classic.map(ClassicMember::bytes).sum::<usize>();
+                    self.save_bytes -= group.saves.values().map(SaveChain::bytes).sum::<usize>();
                     group.offsets.keys().for_each(|at| self.offset_gone(at.topic));
                 }
             }
@@ -369,6 +386,7 @@ impl Groups {
             Record::PendingOffsets(group, at, list) => {
                 self.pending_offsets.replay_list(&group, at, list.unwrap_or_default());
             }
+            Record::Save(group, at, slot, save) => self.replay_save(group, at, slot, save),
             Record::LastMarker(id, marker) => self.pending_offsets.replay_marker(id, marker),
             Record::GroupCreator(name, user) => self.creators.replay(name, user),
             Record::Transaction(..) | Record::TransactionCreator(..) | Record::Barrier => {}
@@ -384,6 +402,20 @@ impl Groups {
             && group.offsets.remove(&at).is_some()
         {
             self.offset_gone(at.topic);
+        }
+    }
+
+    fn replay_save(&mut self, name: Name, at: TopicPartition, slot: u8, save: Option<Save>) {
+        if save.is_none() && !self.groups.contains_key(&name) {
+            return;
+        }
+        let saves = &mut self.groups.entry(name).or_default().saves;
+        let chain = saves.entry(at).or_default();
+        self.save_bytes -= chain.bytes();
+        chain.replay(slot, save);
+        self.save_bytes += chain.bytes();
+        if chain.slots().is_empty() {
+            saves.remove(&at);
         }
     }
 
@@ -428,6 +460,10 @@ impl Groups {
             records.extend(group.classic.stored(&name()));
             for (at, offset) in group.offsets.iter().collect::<BTreeMap<_, _>>() {
                 records.push(Record::Offset(name(), *at, Some(offset.clone())));
+            }
+            for (at, chain) in &group.saves {
+                let record = |it: &Save| Record::Save(name(), *at, it.slot, Some(it.clone()));
+                records.extend(chain.saves().iter().map(record));
             }
         }
         records.extend(self.pending_offsets.stored());

@@ -49,6 +49,7 @@ impl Groups {
         context: &GroupContext<'_>,
     ) -> Result<Answer, GroupError> {
         check_named_group(&join.group)?;
+        self.refuse_queue(&join.group)?;
         self.check_join(join)?;
         let group: Name = join.group.as_str().into();
         let entrant = self.entrant(&group, join)?;

@@ -62,6 +62,8 @@ impl Surroundings {
             other_shards: None,
             user: None,
             is_upgraded: true,
+            has_queues: true,
+            save_bytes_elsewhere: 0,
             has_current_lease: self.has_current_metadata,
         }
     }

@@ -212,6 +212,10 @@ impl Topics for ImageTopics {
         true
     }
 
+    fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
+        self.0.partition(at).map(|entry| entry.leader_epoch)
+    }
+
     fn log_end(&self, _: TopicPartition) -> Option<Offset> {
         None
     }

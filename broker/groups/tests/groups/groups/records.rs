@@ -4,9 +4,10 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use bytes::Bytes;
+use thalweg_base::QueueProgress;
 use thalweg_groups::{
-    ClientInfo, CommittedOffset, Current, Ending, GroupKind, LastMarker, MemberProtocol, Open,
-    Outcome, PendingOffset, Record, RecordError, StoredAssignment, StoredClassicMember,
+    Basis, ClientInfo, CommittedOffset, Current, Ending, GroupKind, LastMarker, MemberProtocol,
+    Open, Outcome, PendingOffset, Record, RecordError, Save, StoredAssignment, StoredClassicMember,
     StoredGeneration, StoredGroup, StoredMember, StoredTransaction, Subscription, shard_of,
 };
 use thalweg_protocol::batch::control::Marker;
@@ -26,6 +27,7 @@ fn every_kind() -> Vec<(&'static str, Record)> {
     let target = [at(topic, 0), at(topic, 1)].into_iter().collect();
     let number = TransactionNumber::new(9);
     let pending = PendingOffset { producer: PRODUCER, number, offset: an_offset() };
+    let commit = Basis::Commit { offset: Offset::new(41), time: TIME };
     vec![
         ("offset", Record::Offset(group(), at(topic, 3), Some(an_offset()))),
         ("offset_gone", Record::Offset(group(), at(topic, 3), None)),
@@ -55,7 +57,25 @@ fn every_kind() -> Vec<(&'static str, Record)> {
         ("group_creator_gone", Record::GroupCreator(group(), None)),
         ("transaction_creator", Record::TransactionCreator("billing".into(), Some("ann".into()))),
         ("transaction_creator_gone", Record::TransactionCreator("billing".into(), None)),
+        ("queue", Record::Group(group(), Some(StoredGroup::queue(GroupEpoch::new(5), TIME)))),
+        ("snapshot", Record::Save(group(), at(topic, 3), 0, Some(a_save(0, commit)))),
+        ("delta", Record::Save(group(), at(topic, 3), 1, Some(a_save(1, Basis::Save { id: 6 })))),
+        ("save_gone", Record::Save(group(), at(topic, 3), 1, None)),
     ]
+}
+
+fn a_save(slot: u8, follows: Basis) -> Save {
+    Save {
+        id: 6 + u64::from(slot),
+        follows,
+        leader_epoch: LeaderEpoch::new(2),
+        slot,
+        start: Offset::new(41),
+        end_epoch: LeaderEpoch::new(1),
+        lock_ms: 30_000,
+        progress: QueueProgress { locked: 1, waiting: 3, ..QueueProgress::at(Offset::new(45)) },
+        entries: Bytes::from_static(&[0, 0, 0, 0, 0, 0, 0, 41, 3, 0, 1]),
+    }
 }
 
 fn a_new_id() -> StoredTransaction {

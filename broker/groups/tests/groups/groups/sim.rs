@@ -442,5 +442,7 @@ pub fn with_context<T>(world: &World, now: u64, then: impl FnOnce(&GroupContext<
         user: None,
         has_current_lease: true,
         is_upgraded: true,
+        has_queues: true,
+        save_bytes_elsewhere: 0,
     })
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use thalweg_groups::{TopicFacts, Topics};
-use thalweg_protocol::{Offset, PartitionIndex, TopicId, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 
 #[derive(Clone, Debug)]
 pub struct Topic {
@@ -102,6 +102,10 @@ impl Topics for World {
         topic: TopicId,
     ) -> bool {
         self.describable.contains(&(user, topic))
+    }
+
+    fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
+        self.with_id(at.topic).map(|_| LeaderEpoch::FIRST)
     }
 
     fn log_end(&self, at: TopicPartition) -> Option<Offset> {

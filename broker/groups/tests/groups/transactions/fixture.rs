@@ -51,6 +51,8 @@ pub fn context(now: u64) -> GroupContext<'static> {
         user: None,
         has_current_lease: true,
         is_upgraded: true,
+        has_queues: true,
+        save_bytes_elsewhere: 0,
     }
 }
 

@@ -1,0 +1,285 @@
+//! Creates and resets queues, and opens and saves their share partitions.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use thalweg_base::QueueProgress;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{
+    GroupEpoch, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
+};
+
+use super::chain::SaveChain;
+use super::save::{
+    Basis, ENTRIES_BYTES_MAX, Opened, QueueCall, QueueReply, QueueStart, Save, ShareStep,
+    StepOutcome,
+};
+use crate::error::GroupError;
+use crate::kind::GroupKind;
+use crate::limits::{check_count, check_queue, check_written};
+use crate::options::GroupContext;
+use crate::record::{Name, Record};
+use crate::request::{Commit, CommittedOffset, Each};
+use crate::state::{Group, Groups};
+use crate::stored::StoredGroup;
+use crate::transaction::TransactionError;
+
+/// The bytes of saves in one reply from which further opens are postponed.
+const OPENED_BYTES_MAX: usize = 2 * 1024 * 1024;
+
+impl Groups {
+    /// The shared name of an existing queue.
+    pub(crate) fn queue(&self, name: &str, context: &GroupContext<'_>) -> Result<Name, GroupError> {
+        check_queue(name, context)?;
+        match self.groups.get_key_value(name) {
+            Some((name, group)) if group.is_queue() => Ok(Arc::clone(name)),
+            Some(_) => Err(GroupError::NotQueue { group: name.to_owned() }),
+            None => Err(GroupError::UnknownQueue { group: name.to_owned() }),
+        }
+    }
+
+    /// Creates a queue, or changes the kind of an empty group. Its offsets stay.
+    pub(crate) fn make_queue(&mut self, name: &Name, wall: TimestampMs) {
+        let group = self.groups.get(name);
+        if group.is_some_and(Group::is_queue) {
+            return;
+        }
+        let epoch = GroupEpoch::new(group.map_or(0, |it| it.epoch().get()).saturating_add(1));
+        if group.is_some_and(|group| group.classic.generation.is_some()) {
+            self.write(Record::Generation(Arc::clone(name), None));
+        }
+        self.write(Record::Group(Arc::clone(name), Some(StoredGroup::queue(epoch, wall))));
+    }
+
+    /// Creates or resets a queue. Each partition succeeds or fails separately.
+    pub(crate) fn start_queue(
+        &mut self,
+        commit: &Commit,
+        start: QueueStart,
+        context: &GroupContext<'_>,
+    ) -> Result<Each<()>, GroupError> {
+        self.check_start(commit, start, context)?;
+        let checked = commit.items.iter().map(|it| self.check_item(None, commit, it, context));
+        let each: Each<()> = commit.items.iter().map(|it| it.partition).zip(checked).collect();
+        if !each.is_empty() && each.iter().all(|(_, checked)| checked.is_err()) {
+            return Ok(each);
+        }
+        let name = Name::from(commit.group.as_str());
+        self.make_queue(&name, context.wall);
+        for (item, _) in commit.items.iter().zip(&each).filter(|(_, it)| it.1.is_ok()) {
+            let at = item.partition;
+            self.begin_topic(&name, at, context);
+            let old = self.groups.get(&name).and_then(|group| group.offsets.get(&at));
+            let has_begun = old.is_some_and(|old| old.offset >= Offset::ZERO);
+            if start == QueueStart::Create && has_begun {
+                continue;
+            }
+            // The first save follows the time of the commit, so two commits must differ in it.
+            let commit_time =
+                old.map_or(context.wall, |it| it.commit_time.plus(1).max(context.wall));
+            let offset = CommittedOffset {
+                offset: item.offset.max(Offset::NONE),
+                leader_epoch: item.leader_epoch,
+                metadata: item.metadata.clone(),
+                commit_time,
+            };
+            // A crash between these records leaves the saves, and so the state before the reset.
+            self.write_offset(&name, at, offset, context);
+            self.forget_saves(&name, at);
+        }
+        Ok(each)
+    }
+
+    fn check_start(
+        &self,
+        commit: &Commit,
+        start: QueueStart,
+        context: &GroupContext<'_>,
+    ) -> Result<(), GroupError> {
+        let name = commit.group.as_str();
+        check_written(name, commit.items.len())?;
+        match (self.queue(name, context), start) {
+            (Ok(_), QueueStart::Create) => return Ok(()),
+            (
+                Err(GroupError::UnknownQueue { .. }),
+                QueueStart::Create | QueueStart::ResetOrCreate,
+            ) => {
+                return self.check_group_limit(name, context);
+            }
+            (Ok(_), _) | (Err(GroupError::NotQueue { .. }), QueueStart::Create) => {}
+            (Err(error), _) => return Err(error),
+        }
+        if let Some(group) = self.groups.get(name).filter(|group| !group.is_empty()) {
+            return Err(GroupError::NotEmpty {
+                group: name.to_owned(),
+                members: group.named_members(),
+            });
+        }
+        if self.pending_offsets.count(name) > 0 {
+            return Err(TransactionError::PendingOffsets { group: name.to_owned() }.into());
+        }
+        Ok(())
+    }
+
+    /// Gives the partition an offset if it has none. In a topic that is new to the queue, all partitions get an empty offset,
+    /// for which their leaders apply `share.auto.offset.reset`. A partition that was added later starts at 0.
+    fn begin_topic(&mut self, name: &Name, at: TopicPartition, context: &GroupContext<'_>) {
+        let Some(group) = self.groups.get(name).filter(|it| !it.offsets.contains_key(&at)) else {
+            return;
+        };
+        let count = context.topics.with_id(at.topic).map_or(0, |facts| facts.partitions);
+        let all =
+            (0..).take(count).map(|it| TopicPartition::new(at.topic, PartitionIndex::new(it)));
+        let none = CommittedOffset { commit_time: context.wall, ..CommittedOffset::NONE };
+        if all.clone().any(|other| group.offsets.contains_key(&other)) {
+            let first = CommittedOffset { offset: Offset::ZERO, ..none };
+            return self.write(Record::Offset(Arc::clone(name), at, Some(first)));
+        }
+        for partition in all {
+            self.write(Record::Offset(Arc::clone(name), partition, Some(none.clone())));
+        }
+        self.remember_name(at.topic, context.topics);
+    }
+
+    /// Deletes the saves of a share partition. The tombstone of the snapshot comes first, and ends them all.
+    pub(crate) fn forget_saves(&mut self, name: &Name, at: TopicPartition) {
+        let chain = self.groups.get(name).and_then(|group| group.saves.get(&at));
+        for slot in chain.map(|chain| chain.slots().clone()).unwrap_or_default() {
+            self.write(Record::Save(Arc::clone(name), at, slot, None));
+        }
+    }
+
+    /// Opens, compares and saves share partitions for their leader.
+    pub(crate) fn answer_leader(
+        &mut self,
+        call: QueueCall,
+        context: &GroupContext<'_>,
+    ) -> Result<QueueReply, GroupError> {
+        // Workers give up on a missing queue, so a deposed coordinator must not report one.
+        let queue = self.queue(&call.group, context);
+        self.needs_barrier |= queue.is_err();
+        let name = queue?;
+        check_count(&name, call.steps.len())?;
+        let (mut outcomes, mut opened_bytes) = (Vec::with_capacity(call.steps.len()), 0);
+        for (at, step) in call.steps {
+            let outcome = match step {
+                ShareStep::Open { .. } if opened_bytes >= OPENED_BYTES_MAX => {
+                    Some(StepOutcome::Postponed)
+                }
+                ShareStep::Open { leader_epoch } => {
+                    self.open(&name, at, leader_epoch, context).map(|state| {
+                        opened_bytes += state.saves.iter().map(Save::bytes).sum::<usize>();
+                        StepOutcome::Opened { state }
+                    })
+                }
+                ShareStep::Compare { basis } => {
+                    (self.basis(&name, at) == Some(basis)).then_some(StepOutcome::Confirmed)
+                }
+                ShareStep::Save { save } => {
+                    self.save(&name, at, save, context).then_some(StepOutcome::Confirmed)
+                }
+            };
+            outcomes.push(outcome.unwrap_or(StepOutcome::Refused));
+        }
+        let is_full = self.save_bytes + context.save_bytes_elsewhere > self.options.save_bytes_max;
+        Ok(QueueReply { outcomes, is_full })
+    }
+
+    fn open(
+        &mut self,
+        name: &Name,
+        at: TopicPartition,
+        leader_epoch: LeaderEpoch,
+        context: &GroupContext<'_>,
+    ) -> Option<Opened> {
+        if !self.is_leader(name, at, leader_epoch, context) {
+            return None;
+        }
+        self.begin_topic(name, at, context);
+        let group = self.groups.get(name)?;
+        Some(Opened {
+            basis: self.basis(name, at)?,
+            commit_epoch: group
+                .offsets
+                .get(&at)
+                .map_or(LeaderEpoch::UNCHECKED, |it| it.leader_epoch),
+            saves: group.saves.get(&at).map(|chain| chain.saves().to_vec()).unwrap_or_default(),
+        })
+    }
+
+    /// Returns whether the save is stored.
+    fn save(
+        &mut self,
+        name: &Name,
+        at: TopicPartition,
+        save: Save,
+        context: &GroupContext<'_>,
+    ) -> bool {
+        let (start, leader_epoch, basis) = (save.start, save.end_epoch, self.basis(name, at));
+        if basis != Some(Basis::Save { id: save.id }) {
+            let mut follows = basis == Some(save.follows);
+            if planted(Defect::StoreAnySave) {
+                follows = true;
+            }
+            let is_valid = save.entries.len() <= ENTRIES_BYTES_MAX
+                && (save.slot == 0 || matches!(save.follows, Basis::Save { .. }));
+            if !(follows && is_valid && self.is_leader(name, at, save.leader_epoch, context)) {
+                return false;
+            }
+            self.write(Record::Save(Arc::clone(name), at, save.slot, Some(save)));
+        }
+        // A crash may have parted a repeated save from its commit.
+        let committed = self.groups.get(name).and_then(|group| group.offsets.get(&at));
+        if committed.is_none_or(|committed| committed.offset != start) {
+            let (metadata, commit_time) = (String::new(), context.wall);
+            let offset = CommittedOffset { offset: start, leader_epoch, metadata, commit_time };
+            self.write_offset(name, at, offset, context);
+        }
+        true
+    }
+
+    /// Whether the partition exists, and neither the metadata nor a save knows a later leader.
+    fn is_leader(
+        &self,
+        name: &Name,
+        at: TopicPartition,
+        epoch: LeaderEpoch,
+        context: &GroupContext<'_>,
+    ) -> bool {
+        let newest = self.groups.get(name).and_then(|group| group.newest_save(at));
+        context.topics.leader_epoch(at).is_some_and(|known| known <= epoch)
+            && newest.is_none_or(|save| save.leader_epoch <= epoch)
+    }
+
+    /// The state that the next save must follow.
+    fn basis(&self, name: &Name, at: TopicPartition) -> Option<Basis> {
+        let group = self.groups.get(name)?;
+        let commit =
+            |it: &CommittedOffset| Basis::Commit { offset: it.offset, time: it.commit_time };
+        let saved = group.newest_save(at).map(|save| Basis::Save { id: save.id });
+        saved.or_else(|| group.offsets.get(&at).map(commit))
+    }
+
+    /// The topics in which a group has offsets or subscriptions. An unknown group has none.
+    pub(crate) fn topics_of(&self, name: &str) -> Vec<TopicId> {
+        let Some(group) = self.groups.get(name) else { return Vec::new() };
+        let topics = group.offsets.keys().map(|at| at.topic).chain(group.topics.keys().copied());
+        topics.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+}
+
+impl Group {
+    pub(crate) fn is_queue(&self) -> bool {
+        self.kind() == GroupKind::Share
+    }
+
+    fn newest_save(&self, at: TopicPartition) -> Option<&Save> {
+        self.saves.get(&at).and_then(SaveChain::newest)
+    }
+
+    /// The progress of a queue in a partition; `None` for other groups.
+    pub(crate) fn progress(&self, at: TopicPartition) -> Option<QueueProgress> {
+        let unsaved = || QueueProgress::at(self.committed(at).map_or(Offset::NONE, |it| it.offset));
+        self.is_queue().then(|| self.newest_save(at).map_or_else(unsaved, |save| save.progress))
+    }
+}

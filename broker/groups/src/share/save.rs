@@ -1,0 +1,139 @@
+//! The saves of share partitions, and the calls that carry them. `docs/disk-format.md` describes a save.
+
+use bytes::Bytes;
+use thalweg_base::QueueProgress;
+use thalweg_protocol::native::Wire;
+use thalweg_protocol::{
+    LeaderEpoch, Offset, TimestampMs, TopicPartition, encode_enum, encode_struct,
+};
+
+/// The most bytes of the entries of one save, so that it fits into a batch of 1 MiB.
+pub const ENTRIES_BYTES_MAX: usize = 1_000_000;
+
+/// The stored state on which a save builds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Basis {
+    /// The save with this id.
+    Save { id: u64 },
+    /// The commit of a share partition without saves. Its time tells two resets to the same offset apart.
+    Commit { offset: Offset, time: TimestampMs },
+}
+
+/// The state of a share partition, or its changes since the previous save.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Save {
+    /// A random number.
+    pub id: u64,
+    pub follows: Basis,
+    /// The epoch in which the sender leads the partition.
+    pub leader_epoch: LeaderEpoch,
+    /// 0 for a snapshot of all entries, otherwise the number of a delta since that snapshot.
+    pub slot: u8,
+    pub start: Offset,
+    /// The leader epoch of the record before the scanned end, or -1.
+    pub end_epoch: LeaderEpoch,
+    /// No lock lasts longer than this after the save was sent.
+    pub lock_ms: u32,
+    pub progress: QueueProgress,
+    pub entries: Bytes,
+}
+
+/// The stored state of a share partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Opened {
+    pub basis: Basis,
+    /// The leader epoch of the commit, or a negative number.
+    pub commit_epoch: LeaderEpoch,
+    /// The newest snapshot and its deltas, in order; empty if the basis is a commit.
+    pub saves: Vec<Save>,
+}
+
+/// The request of a leader about one share partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ShareStep {
+    Open {
+        leader_epoch: LeaderEpoch,
+    },
+    /// Asks whether the stored state is still this one. A leader without changes notices a reset in this way.
+    Compare {
+        basis: Basis,
+    },
+    Save {
+        save: Save,
+    },
+}
+
+/// The result of a [`ShareStep`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StepOutcome {
+    Opened {
+        state: Opened,
+    },
+    /// The save is stored, or the comparison holds.
+    Confirmed,
+    /// The leader is deposed, its state is outdated, or the shard's broker does not know the partition yet.
+    Refused,
+    /// The reply has no room for the stored state; ask again.
+    Postponed,
+}
+
+/// The steps of one queue in the partitions that one broker leads. A repeated call does no harm.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueueCall {
+    pub group: String,
+    pub steps: Vec<(TopicPartition, ShareStep)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueueReply {
+    /// In the order of the steps.
+    pub outcomes: Vec<StepOutcome>,
+    /// Whether the saves of the shard's broker exceed their memory, so that scans must pause.
+    pub is_full: bool,
+}
+
+/// The meaning of the offsets with which a queue starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QueueStart {
+    /// Creates the queue, or turns an idle group into a queue. The offsets apply only where it has none.
+    Create,
+    /// Replaces the offsets and the saves of a queue without members.
+    Reset,
+    /// The same, and creates the queue if no group has its name, as Kafka does.
+    ResetOrCreate,
+}
+
+encode_enum! { Wire: Basis as u8 { 0 => Save { id }, 1 => Commit { offset, time } } }
+
+encode_enum! {
+    Wire: ShareStep as u8 { 0 => Open { leader_epoch }, 1 => Compare { basis }, 2 => Save { save } }
+}
+
+encode_enum! {
+    Wire: StepOutcome as u8 { 0 => Opened { state }, 1 => Confirmed, 2 => Refused, 3 => Postponed }
+}
+
+encode_struct! {
+    Wire:
+    Save {
+        id: u64,
+        follows: Basis,
+        leader_epoch: LeaderEpoch,
+        slot: u8,
+        start: Offset,
+        end_epoch: LeaderEpoch,
+        lock_ms: u32,
+        progress: QueueProgress,
+        entries: Bytes,
+    }
+    Opened { basis: Basis, commit_epoch: LeaderEpoch, saves: Vec<Save> }
+    QueueCall { group: String, steps: Vec<(TopicPartition, ShareStep)> }
+    QueueReply { outcomes: Vec<StepOutcome>, is_full: bool }
+}
+
+impl Save {
+    /// Its approximate size, in memory and in a call.
+    pub const fn bytes(&self) -> usize {
+        size_of::<Self>() + self.entries.len()
+    }
+}
