@@ -1,0 +1,144 @@
+//! The result of a read: decoded batches, with the facts that a queue needs about each record.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_protocol::batch::{
+    AbortFilter, Batch, BatchError, BatchHeader, BatchReader, HEADER_BYTES, RecordRef, Scratch,
+    excerpt,
+};
+use thalweg_protocol::{AbortedTransaction, DELIVER_AT_HEADER, Offset, TimestampMs};
+
+/// The decoded size from which a chunk takes no further batch. A read of compressed batches may hold a thousand times its size.
+const DECODED_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// All records that a worker may get in a range of offsets.
+#[derive(Clone, Debug)]
+pub struct Chunk {
+    pub(crate) range: Range<Offset>,
+    /// The batches with such records, in order. The first may begin before the range.
+    pub(crate) batches: Vec<Arc<DecodedBatch>>,
+    pub(crate) stored_bytes: usize,
+}
+
+#[derive(Debug)]
+pub(crate) struct DecodedBatch {
+    header: BatchHeader,
+    stored: Bytes,
+    /// The uncompressed records.
+    encoded: Bytes,
+    /// At least one.
+    pub(crate) records: Vec<RecordFacts>,
+    pub(crate) memory_bytes: usize,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RecordFacts {
+    pub(crate) offset: Offset,
+    /// The CRC-64/NVME of the key, if there is one. Saves store it.
+    pub(crate) hash: Option<u64>,
+    /// The time before which the record must not be delivered, or -1.
+    pub(crate) due: TimestampMs,
+    /// The position after the record in the uncompressed records.
+    end: usize,
+}
+
+impl Chunk {
+    /// Decodes the batches that a read from the offset `from` has returned. The chunk ends before a batch that cannot be
+    /// decoded within `uncompressed_bytes_max`, and that is an error only for the first batch.
+    pub fn decode(
+        from: Offset,
+        batches: Bytes,
+        aborted: &[AbortedTransaction],
+        uncompressed_bytes_max: usize,
+    ) -> Result<Self, BatchError> {
+        let mut chunk = Self { range: from..from, batches: Vec::new(), stored_bytes: 0 };
+        let (mut filter, mut scratch) = (AbortFilter::new(aborted.iter().copied()), Scratch::new());
+        let mut decoded_bytes = 0;
+        for batch in BatchReader::new(batches) {
+            let decoded = batch.and_then(|batch| {
+                let is_wanted = filter.admits(&batch.header) && batch.header.record_count > 0;
+                let decode = || DecodedBatch::new(&batch, uncompressed_bytes_max, &mut scratch);
+                Ok((batch.header, is_wanted.then(decode).transpose()?))
+            });
+            let (header, decoded) = match decoded {
+                Ok(decoded) => decoded,
+                Err(error) if chunk.range.is_empty() => return Err(error),
+                Err(_) => break,
+            };
+            chunk.range.end = chunk.range.end.max(header.next_offset());
+            chunk.stored_bytes += header.total_bytes();
+            decoded_bytes += decoded.as_ref().map_or(0, |it| it.memory_bytes);
+            chunk.batches.extend(decoded.map(Arc::new));
+            if decoded_bytes >= DECODED_BYTES_MAX {
+                break;
+            }
+        }
+        Ok(chunk)
+    }
+
+    pub(crate) fn has_record(&self, offset: Offset) -> bool {
+        let index = self.batches.partition_point(|batch| batch.last_offset() < offset);
+        self.batches.get(index).is_some_and(|batch| batch.index_of(offset).is_some())
+    }
+
+    pub(crate) fn records(&self) -> impl Iterator<Item = &RecordFacts> {
+        self.batches.iter().flat_map(|batch| &batch.records)
+    }
+}
+
+impl DecodedBatch {
+    fn new(batch: &Batch, bytes_max: usize, scratch: &mut Scratch) -> Result<Self, BatchError> {
+        // A cached batch must not keep the whole read in memory.
+        let batch = Batch::decode(&Bytes::copy_from_slice(batch.bytes()))?;
+        let decoded = batch.records_within(bytes_max, scratch)?;
+        let (mut walk, mut records) = (decoded.iter(), Vec::new());
+        while let Some(record) = walk.next() {
+            let record = record?;
+            let (hash, end) = (record.key.map(crc_fast::crc64_nvme), walk.position());
+            let due = due_time(&record).unwrap_or(TimestampMs::NONE);
+            records.push(RecordFacts { offset: record.offset, hash, due, end });
+        }
+        let (stored, encoded) = (batch.bytes().clone(), decoded.encoded().clone());
+        let is_compressed = stored.len() != HEADER_BYTES + encoded.len();
+        let memory_bytes = size_of::<Self>()
+            + stored.len()
+            + if is_compressed { encoded.len() } else { 0 }
+            + records.capacity() * size_of::<RecordFacts>();
+        Ok(Self { header: batch.header, stored, encoded, records, memory_bytes })
+    }
+
+    pub(crate) fn last_offset(&self) -> Offset {
+        self.header.last_offset()
+    }
+
+    pub(crate) fn index_of(&self, offset: Offset) -> Option<usize> {
+        self.records.binary_search_by_key(&offset, |record| record.offset).ok()
+    }
+
+    pub(crate) fn records_from(&self, offset: Offset) -> &[RecordFacts] {
+        &self.records[self.records.partition_point(|record| record.offset < offset)..]
+    }
+
+    /// The record with this index, as it is encoded.
+    pub(crate) fn encoded(&self, index: usize) -> &[u8] {
+        let start = index.checked_sub(1).map_or(0, |before| self.records[before].end);
+        &self.encoded[start..self.records[index].end]
+    }
+
+    /// Appends a batch with the records that have these ascending indexes. A whole batch stays as it is stored.
+    pub(crate) fn write(&self, indexes: &[usize], target: &mut Vec<u8>) {
+        if indexes.len() == self.records.len() {
+            target.extend_from_slice(&self.stored);
+        } else {
+            excerpt(&self.header, indexes.iter().map(|index| self.encoded(*index)), target);
+        }
+    }
+}
+
+/// An invalid time is ignored: refusing the record would stop its key.
+fn due_time(record: &RecordRef<'_>) -> Option<TimestampMs> {
+    let text = str::from_utf8(record.headers.last(DELIVER_AT_HEADER)??).ok()?;
+    text.parse().ok().map(TimestampMs::new)
+}

@@ -1,0 +1,85 @@
+//! The surroundings of a queue: the time, its settings, its limits, and the logs of its partitions.
+
+use thalweg_base::Monotonic;
+use thalweg_base::config::GroupSettings;
+use thalweg_protocol::native::ApiError;
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+
+use crate::stored::ENTRIES_MAX;
+
+const MIB: usize = 1024 * 1024;
+
+/// The entries that a share partition may always have.
+pub(crate) const ENTRIES_MIN: usize = 100;
+
+/// An estimate of the memory for an entry with its indexes and its key.
+const ENTRY_MEMORY_BYTES: usize = 192;
+
+#[derive(Clone, Copy)]
+pub struct QueueContext<'a> {
+    /// The time for locks and waits.
+    pub now: Monotonic,
+    /// The time for delays, which outlast a leader.
+    pub wall: TimestampMs,
+    pub settings: &'a GroupSettings,
+    pub limits: Limits,
+    pub logs: &'a dyn Logs,
+}
+
+/// The logs that this broker leads. No method waits for a disk.
+pub trait Logs {
+    /// Fails unless this broker leads the partition.
+    fn facts(&self, at: TopicPartition) -> Result<LogFacts, ApiError>;
+
+    /// The end of the largest epoch that is not above `epoch`; `None` if the log has never had a record.
+    fn epoch_end(&self, at: TopicPartition, epoch: LeaderEpoch) -> Option<Offset>;
+
+    /// The leader epoch of the record at an offset; `None` if the offset is outside the log.
+    fn epoch_at(&self, at: TopicPartition, offset: Offset) -> Option<LeaderEpoch>;
+}
+
+/// The present state of a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogFacts {
+    pub leader_epoch: LeaderEpoch,
+    pub log_start: Offset,
+    /// The high watermark or the last stable offset, by the isolation of the queue.
+    pub readable_end: Offset,
+    /// False while the high watermark of a new leader may lag behind that of its predecessor.
+    pub knows_high_watermark: bool,
+    pub log_end: Offset,
+}
+
+/// The limits of one share partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// The number of entries at which the scan pauses.
+    pub entries_max: usize,
+    /// The number of offsets in the lists of all keys, beyond which lists are cut.
+    pub waiting_max: usize,
+    /// The size of the decoded batches, beyond which batches are evicted.
+    pub cache_bytes_max: usize,
+    pub read_bytes_max: usize,
+    /// The size of the largest record that a dead letter copies.
+    pub letter_bytes_max: usize,
+    /// The number of deltas after a snapshot.
+    pub deltas_max: u8,
+}
+
+impl Limits {
+    /// The memory of all share partitions of a broker: half for entries, and a quarter each for lists and batches.
+    pub const MEMORY_BYTES: usize = 256 * MIB;
+
+    /// The limits for each of `count` share partitions that have equal parts of the memory.
+    pub fn of_each(count: usize, memory_bytes: usize, letter_bytes_max: usize) -> Self {
+        let quarter = memory_bytes / 4 / count.max(1);
+        Self {
+            entries_max: (2 * quarter / ENTRY_MEMORY_BYTES).clamp(ENTRIES_MIN, ENTRIES_MAX),
+            waiting_max: (quarter / size_of::<Offset>()).min(1_000_000),
+            cache_bytes_max: (quarter / 2).min(16 * MIB),
+            read_bytes_max: (quarter / 2).clamp(16 * 1024, MIB),
+            letter_bytes_max,
+            deltas_max: u8::MAX,
+        }
+    }
+}

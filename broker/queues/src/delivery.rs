@@ -1,0 +1,116 @@
+//! Collects the records that a fetch acquires, within its limits.
+
+use std::sync::Arc;
+
+use thalweg_protocol::batch::HEADER_BYTES;
+use thalweg_protocol::native::AcquiredRange;
+use thalweg_protocol::{LeaderEpoch, Offset};
+
+use crate::chunk::DecodedBatch;
+use crate::request::{Delivery, Fetch};
+
+/// The largest response, apart from its first record.
+const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// The remaining room in a response.
+#[derive(Debug)]
+pub(crate) struct Room {
+    records: usize,
+    bytes: usize,
+    is_empty: bool,
+}
+
+impl Room {
+    pub(crate) fn of(fetch: &Fetch) -> Self {
+        let bytes = fetch.bytes_max.min(RESPONSE_BYTES_MAX);
+        Self { records: fetch.records_max, bytes, is_empty: true }
+    }
+
+    pub(crate) const fn records(&self) -> usize {
+        self.records
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.is_empty
+    }
+
+    /// Takes room for a record, unless it does not fit. A record that `is_alone` fits only as the only record.
+    pub(crate) const fn take(&mut self, bytes: usize, is_alone: bool) -> bool {
+        if !self.is_empty && (is_alone || bytes > self.bytes) {
+            return false;
+        }
+        self.records = if is_alone { 0 } else { self.records - 1 };
+        self.bytes = self.bytes.saturating_sub(bytes);
+        self.is_empty = false;
+        true
+    }
+}
+
+/// The acquired records of one partition, in ascending order.
+#[derive(Debug, Default)]
+pub(crate) struct DeliveryBuilder {
+    /// Each batch with the leader epoch and the indexes of its records.
+    batches: Vec<(Arc<DecodedBatch>, LeaderEpoch, Vec<usize>)>,
+    acquired: Vec<AcquiredRange>,
+    bytes: usize,
+}
+
+impl DeliveryBuilder {
+    /// The bytes that a record adds, at most.
+    pub(crate) fn cost(&self, batch: &Arc<DecodedBatch>, index: usize) -> usize {
+        batch.encoded(index).len() + if self.ends_with(batch) { 0 } else { HEADER_BYTES }
+    }
+
+    /// Adds a record. Calls `epoch` once for each batch.
+    pub(crate) fn add(
+        &mut self,
+        batch: &Arc<DecodedBatch>,
+        index: usize,
+        attempt: u16,
+        epoch: impl FnOnce() -> LeaderEpoch,
+    ) {
+        self.bytes += self.cost(batch, index);
+        if !self.ends_with(batch) {
+            self.batches.push((Arc::clone(batch), epoch(), Vec::new()));
+        }
+        let Some((_, leader_epoch, indexes)) = self.batches.last_mut() else { return };
+        indexes.push(index);
+        let (offset, leader_epoch) = (batch.records[index].offset, *leader_epoch);
+        match self.acquired.last_mut() {
+            Some(it)
+                if (it.last.next(), it.attempt, it.leader_epoch)
+                    == (offset, attempt, leader_epoch) =>
+            {
+                it.last = offset;
+            }
+            _ => self.acquired.push(AcquiredRange {
+                first: offset,
+                last: offset,
+                attempt,
+                leader_epoch,
+            }),
+        }
+    }
+
+    pub(crate) fn build(self) -> Option<Delivery> {
+        let mut records = Vec::with_capacity(self.bytes);
+        for (batch, _, indexes) in &self.batches {
+            batch.write(indexes, &mut records);
+        }
+        (!records.is_empty()).then(|| Delivery { records: records.into(), acquired: self.acquired })
+    }
+
+    fn ends_with(&self, batch: &Arc<DecodedBatch>) -> bool {
+        self.batches.last().is_some_and(|(last, ..)| Arc::ptr_eq(last, batch))
+    }
+}
+
+impl Delivery {
+    /// The offset and the attempt of each record.
+    pub(crate) fn attempts(&self) -> impl Iterator<Item = (Offset, u16)> {
+        self.acquired.iter().flat_map(|range| {
+            (range.first.get()..=range.last.get())
+                .map(|offset| (Offset::new(offset), range.attempt))
+        })
+    }
+}

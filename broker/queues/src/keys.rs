@@ -1,0 +1,189 @@
+//! The offsets that wait behind the entry of each key. They are only a cache: a rescan finds them again.
+//!
+//! A key's list holds all its waiting records below its *list end*. A list is *complete* if that is the scanned end of the
+//! share partition, and the scan then advances both.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::ops::RangeInclusive;
+
+use thalweg_protocol::Offset;
+
+use crate::chunk::RecordFacts;
+
+#[derive(Debug, Default)]
+pub(crate) struct KeyLists {
+    by_hash: HashMap<u64, List>,
+    /// The list ends and the hashes of the incomplete lists.
+    incomplete: BTreeSet<(Offset, u64)>,
+    /// The number of offsets in all lists.
+    listed: usize,
+    /// An estimate of the waiting records that are in no list.
+    unlisted: u64,
+}
+
+#[derive(Debug)]
+struct List {
+    /// The offset of the key's entry.
+    head: Offset,
+    waiting: VecDeque<Offset>,
+    /// `None` if the list is complete.
+    end: Option<Offset>,
+}
+
+/// The place of a key's entry after its record is finished.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Next {
+    Record(Offset),
+    /// The list is empty and incomplete.
+    Unknown,
+    Nothing,
+}
+
+impl KeyLists {
+    /// No lists, where about this many records wait.
+    pub(crate) fn with_unlisted(unlisted: u64) -> Self {
+        Self { unlisted, ..Self::default() }
+    }
+
+    /// The number of keys.
+    pub(crate) fn count(&self) -> usize {
+        self.by_hash.len()
+    }
+
+    /// The number of waiting records; an estimate while a list is incomplete.
+    pub(crate) fn waiting(&self) -> u64 {
+        self.listed as u64 + if self.incomplete.is_empty() { 0 } else { self.unlisted }
+    }
+
+    pub(crate) fn may_have_waiting(&self) -> bool {
+        self.listed > 0 || !self.incomplete.is_empty()
+    }
+
+    pub(crate) fn list_end(&self, hash: u64) -> Option<Offset> {
+        self.by_hash.get(&hash)?.end
+    }
+
+    /// Begins the empty list of a new entry.
+    pub(crate) fn begin(&mut self, hash: u64, head: Offset, end: Option<Offset>) {
+        self.incomplete.extend(end.map(|end| (end, hash)));
+        self.by_hash.insert(hash, List { head, waiting: VecDeque::new(), end });
+    }
+
+    /// Lets a scanned record wait. Returns false if its key has no entry.
+    pub(crate) fn join(&mut self, hash: u64, offset: Offset) -> bool {
+        let Some(list) = self.by_hash.get_mut(&hash) else { return false };
+        if list.end.is_some() {
+            self.unlisted += 1;
+        } else {
+            list.waiting.push_back(offset);
+            self.listed += 1;
+        }
+        true
+    }
+
+    /// Takes the next record of a key, and forgets the key if it has no more records.
+    pub(crate) fn advance(&mut self, hash: u64) -> Next {
+        let Some(list) = self.by_hash.get_mut(&hash) else { return Next::Nothing };
+        if let Some(next) = list.waiting.pop_front() {
+            if list.waiting.len() < list.waiting.capacity() / 4 {
+                list.waiting.shrink_to(2 * list.waiting.len());
+            }
+            list.head = next;
+            self.listed -= 1;
+            return Next::Record(next);
+        }
+        if list.end.is_some() {
+            return Next::Unknown;
+        }
+        self.forget(hash);
+        Next::Nothing
+    }
+
+    /// Forgets a key whose list is empty.
+    pub(crate) fn forget(&mut self, hash: u64) {
+        if let Some(List { end: Some(end), .. }) = self.by_hash.remove(&hash) {
+            self.incomplete.remove(&(end, hash));
+        }
+    }
+
+    /// Extends the lists that end in `range` to its end, from all `records` in the range. With `completes`, that is the
+    /// scanned end. Returns the offsets of the entries of these lists.
+    pub(crate) fn extend<'a>(
+        &mut self,
+        range: RangeInclusive<Offset>,
+        completes: bool,
+        records: impl Iterator<Item = &'a RecordFacts>,
+    ) -> Vec<Offset> {
+        let (first, last) = (*range.start(), *range.end());
+        for record in records.take_while(|record| record.offset < last) {
+            if let Some(list) = record.hash.and_then(|hash| self.by_hash.get_mut(&hash))
+                && list.end.is_some_and(|end| (first..=record.offset).contains(&end))
+            {
+                list.waiting.push_back(record.offset);
+                self.listed += 1;
+                self.unlisted = self.unlisted.saturating_sub(1);
+            }
+        }
+        let extended: Vec<_> =
+            self.incomplete.range((first, 0)..=(last, u64::MAX)).copied().collect();
+        let mut heads = Vec::with_capacity(extended.len());
+        for (end, hash) in extended {
+            let Some(list) = self.by_hash.get_mut(&hash) else { continue };
+            list.end = (!completes).then_some(last);
+            self.incomplete.remove(&(end, hash));
+            self.incomplete.extend(list.end.map(|end| (end, hash)));
+            heads.push(list.head);
+        }
+        if self.incomplete.is_empty() {
+            self.unlisted = 0;
+        }
+        heads
+    }
+
+    /// Removes the offsets below the log start, and returns their number.
+    pub(crate) fn remove_below(&mut self, log_start: Offset) -> usize {
+        let before = self.listed;
+        for list in self.by_hash.values_mut() {
+            let count = list.waiting.partition_point(|offset| *offset < log_start);
+            list.waiting.drain(..count);
+            self.listed -= count;
+        }
+        before - self.listed
+    }
+
+    /// If the lists have more than `max` offsets, the longest lists lose their second halves until a quarter is free.
+    pub(crate) fn cut(&mut self, max: usize) {
+        if self.listed <= max {
+            return;
+        }
+        let enough = max - max / 4;
+        while self.listed > enough {
+            let lists = self.by_hash.iter().filter(|(_, list)| !list.waiting.is_empty());
+            let mut longest: Vec<_> =
+                lists.map(|(hash, it)| (Reverse(it.waiting.len()), *hash)).collect();
+            longest.sort_unstable();
+            // Shorter lists wait for the next pass, so that a stuck key loses its offsets first.
+            let half = longest.first().map_or(0, |(length, _)| length.0 / 2);
+            for (_, hash) in longest.into_iter().take_while(|(length, _)| length.0 > half) {
+                if self.listed > enough {
+                    self.halve(hash);
+                }
+            }
+        }
+    }
+
+    fn halve(&mut self, hash: u64) {
+        let Some(list) = self.by_hash.get_mut(&hash) else { return };
+        let kept = list.waiting.len() / 2;
+        let (lost, end) = (list.waiting.len() - kept, list.waiting[kept]);
+        list.waiting.truncate(kept);
+        list.waiting.shrink_to_fit();
+        if let Some(old) = list.end.replace(end) {
+            self.incomplete.remove(&(old, hash));
+        }
+        self.incomplete.insert((end, hash));
+        self.listed -= lost;
+        self.unlisted += lost as u64;
+    }
+}

@@ -1,0 +1,43 @@
+//! One queue in the partitions that a broker leads, as a pure state machine: [`Queue`] gets requests, records and the time,
+//! and returns responses, reads, saves and dead letters.
+//!
+//! This package is internal to Thalweg: any release may change its API.
+//!
+//! Does not read a clock, send or store anything. The group's shard, in `thalweg-groups`, stores the saves.
+//!
+//! ```text
+//!     finished | finished records, and entries for the others | not scanned
+//!              ^ start offset                                 ^ end
+//! ```
+//!
+//! Invariants: a record below `end` is finished unless an entry stands for it; with key order, only the first unfinished
+//! record of a key has an entry; a response waits for the save of its acknowledgements, locks and renewals; a dead letter is
+//! committed before its record is finished.
+
+mod backlog;
+mod cache;
+mod chunk;
+mod context;
+mod delivery;
+mod effect;
+mod entries;
+mod keys;
+mod letter;
+mod queue;
+mod request;
+mod requests;
+mod saver;
+mod share_partition;
+mod stored;
+mod tally;
+
+pub use chunk::Chunk;
+pub use context::{Limits, LogFacts, Logs, QueueContext};
+pub use effect::{Effect, Read, ShareId};
+pub use letter::{Letter, Letters};
+pub use queue::Queue;
+pub use request::{
+    Acknowledgement, Decision, Delivery, Fetch, Member, OffsetRange, QueueError, Receipt, Request,
+    RequestId, Response,
+};
+pub use tally::Tally;

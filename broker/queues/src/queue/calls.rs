@@ -1,0 +1,196 @@
+//! Opens and saves the share partitions of a queue. One call to the shard is in flight, with the steps of all share partitions.
+
+use std::time::Duration;
+
+use thalweg_base::config::OffsetReset;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_groups::{Basis, QueueCall, QueueReply, ShareStep, StepOutcome};
+use thalweg_protocol::native::ApiError;
+use thalweg_protocol::{ErrorCode, Offset, TimestampMs, TopicPartition};
+
+use super::{Call, Location, Queue, Slot, Stage};
+use crate::context::{LogFacts, QueueContext};
+use crate::effect::Effect;
+use crate::share_partition::{LockTerm, Part, SharePartition, Ticket};
+
+/// The size of the saves in a call from which further saves wait for the next call.
+const CALL_BYTES_MAX: usize = 2 * 1024 * 1024;
+
+/// The most steps in one call.
+const STEPS_MAX: usize = 4_096;
+
+/// The least time before a failed call or a refused open is repeated.
+const PAUSE: Duration = Duration::from_millis(50);
+
+impl Queue {
+    /// Repeats the failed call, or makes the next call if a share partition needs one.
+    pub(super) fn call_shard(&mut self, context: &QueueContext<'_>) {
+        let now = context.now;
+        if planted(Defect::RespondBeforeSave) {
+            for at in self.partitions().collect::<Vec<_>>() {
+                let unsaved =
+                    self.slots.get_mut(&at).and_then(Slot::share).map(|it| it.skip_save(context));
+                unsaved
+                    .into_iter()
+                    .for_each(|(tickets, term)| self.grant(at, tickets, term, context));
+            }
+        }
+        if let Some(call) = &mut self.call {
+            if call.repeats.take_if(|time| *time <= now).is_some() {
+                self.effects.push(Effect::Call(call.message.clone()));
+            }
+            return;
+        }
+        let needs_call = |slot: &Slot| match &slot.stage {
+            Stage::Closed(reopens) => {
+                *reopens <= now && (slot.fetches.0 > 0 || !slot.deferred.is_empty())
+            }
+            Stage::Open(share) => share.needs_call(slot.fetches.0 > 0, now),
+            Stage::Opening | Stage::Locating(..) => false,
+        };
+        if !self.slots.values().any(needs_call) {
+            return;
+        }
+        // Share partitions that did not fit into the last call come first.
+        let mut slots: Vec<_> = self.slots.values_mut().collect();
+        slots.sort_by_key(|slot| slot.called);
+        let (mut steps, mut shares, mut bytes) = (Vec::new(), Vec::new(), 0);
+        for slot in slots {
+            let is_wanted = slot.fetches.0 > 0;
+            let step = if matches!(slot.stage, Stage::Closed(_)) && needs_call(slot) {
+                slot.stage = Stage::Opening;
+                Some(ShareStep::Open { leader_epoch: slot.id.leader_epoch })
+            } else {
+                slot.share().and_then(|share| share.begin_step(is_wanted, context))
+            };
+            let Some(step) = step else { continue };
+            if let ShareStep::Save { save } = &step {
+                bytes += save.bytes();
+            }
+            slot.called = now;
+            shares.push(slot.id);
+            steps.push((slot.id.at, step));
+            if bytes >= CALL_BYTES_MAX || steps.len() >= STEPS_MAX {
+                break;
+            }
+        }
+        let message = QueueCall { group: self.group.clone(), steps };
+        self.effects.push(Effect::Call(message.clone()));
+        self.call = Some(Call { message, shares, repeats: None });
+    }
+
+    /// The result of an [`Effect::Call`].
+    pub fn on_reply(&mut self, result: Result<QueueReply, ApiError>, context: &QueueContext<'_>) {
+        let Some(mut call) = self.call.take() else { return };
+        let QueueReply { outcomes, is_full } = match result {
+            Ok(reply) if reply.outcomes.len() == call.shares.len() => reply,
+            Err(error) if is_final(error.code) => return self.fail_all(&error),
+            _ => {
+                call.repeats = Some(context.now.plus(PAUSE));
+                self.call = Some(call);
+                return;
+            }
+        };
+        for (id, outcome) in call.shares.into_iter().zip(outcomes) {
+            let Some(slot) = self.slot_of(id) else { continue };
+            match (outcome, &mut slot.stage) {
+                (StepOutcome::Opened { state }, Stage::Opening) => {
+                    slot.stage = Stage::Locating(state, Location::Unknown);
+                }
+                (StepOutcome::Confirmed, Stage::Open(share)) => {
+                    if let Some((tickets, term)) = share.confirm(is_full, context.now) {
+                        self.grant(id.at, tickets, term, context);
+                    }
+                }
+                (StepOutcome::Refused, Stage::Opening) => {
+                    self.close(id.at, context.now.plus(PAUSE))
+                }
+                _ => self.close(id.at, context.now),
+            }
+        }
+    }
+
+    /// Completes the parts of responses whose save is stored.
+    fn grant(
+        &mut self,
+        at: TopicPartition,
+        tickets: Vec<Ticket>,
+        term: LockTerm,
+        context: &QueueContext<'_>,
+    ) {
+        let Some(share) = self.slots.get_mut(&at).and_then(Slot::share) else { return };
+        for Ticket { request, part } in tickets {
+            let pending = self.requests.complete_part(request);
+            match part {
+                Part::Acknowledged(index, renewed) => {
+                    let granted = share.grant_renewal(&renewed, term, context.now);
+                    let Some(pending) = pending else { continue };
+                    if let (Ok(expires), false) = (&granted, renewed.is_empty()) {
+                        pending.note_locks(*expires);
+                    }
+                    pending.response.acknowledged[index] = granted.map(drop);
+                }
+                Part::Acquired(delivery) => {
+                    let granted =
+                        share.grant_delivery(&delivery, pending.is_some(), term, context.now);
+                    if let Some((pending, expires)) = pending.zip(granted) {
+                        pending.note_locks(expires);
+                        pending.response.partitions.push((at, Ok(delivery)));
+                    }
+                }
+            }
+        }
+    }
+
+    /// The group is no queue, or no longer one.
+    fn fail_all(&mut self, error: &ApiError) {
+        for id in self.requests.ids() {
+            self.abandon(id);
+            self.effects.push(Effect::Respond(id, Err(error.clone())));
+        }
+        self.tally = self.take_tally();
+        self.slots.clear();
+    }
+
+    /// Opens a share partition whose stored state has arrived, once its first offset is known.
+    pub(super) fn locate(&mut self, at: TopicPartition, log: LogFacts, context: &QueueContext<'_>) {
+        let Some(slot) = self.slots.get_mut(&at) else { return };
+        let Stage::Locating(opened, location) = &mut slot.stage else { return };
+        let is_new = matches!(opened.basis, Basis::Commit { offset, .. } if offset < Offset::ZERO);
+        let first = match (context.settings.offset_reset, *location) {
+            (reset, _) if !is_new || reset == OffsetReset::Earliest => log.log_start,
+            _ if !log.knows_high_watermark => return,
+            (OffsetReset::Earliest | OffsetReset::Latest, _) => log.readable_end,
+            (_, Location::Found(offset)) => offset.unwrap_or(log.readable_end),
+            (_, Location::Asked) => return,
+            (OffsetReset::ByDuration(age), Location::Unknown) => {
+                let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+                *location = Location::Asked;
+                let time = context.wall.plus(-age_ms).max(TimestampMs::new(0));
+                return self.effects.push(Effect::Find(slot.id, time));
+            }
+        };
+        match SharePartition::open(slot.id, opened, first, log, self.random.u64(..), context) {
+            Ok(mut share) => {
+                share.update(log, context);
+                slot.stage = Stage::Open(Box::new(share));
+                for (id, index) in std::mem::take(&mut slot.deferred) {
+                    self.requests.complete_part(id);
+                    self.acknowledge(id, index, context);
+                }
+            }
+            Err(error) => {
+                let message = format!(
+                    "the saved state of queue {:?} cannot be read ({error}); reset the queue",
+                    self.group
+                );
+                self.remove_slot(at, &ApiError::new(ErrorCode::Corrupt, message));
+            }
+        }
+    }
+}
+
+/// Whether the error concerns the group, so that no repetition can succeed.
+const fn is_final(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::UnknownGroup | ErrorCode::GroupKind | ErrorCode::InvalidGroup)
+}

@@ -1,0 +1,201 @@
+//! Serves the waiting fetches of a queue in the order of their arrival.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::TopicPartition;
+use thalweg_protocol::native::ApiError;
+
+use super::{Queue, Slot, Stage};
+use crate::context::QueueContext;
+use crate::delivery::Room;
+use crate::request::{Member, QueueError, RequestId};
+use crate::requests::Pending;
+use crate::share_partition::Demand;
+
+/// Kafka's clients acknowledge only between fetches. So their fetch waits no longer while records wait for their locks.
+const WAIT_WITH_LOCKS: Duration = Duration::from_millis(50);
+
+impl Queue {
+    /// Lets a request wait for records, if it has a fetch.
+    pub(super) fn begin_fetch(&mut self, id: RequestId, context: &QueueContext<'_>) {
+        let Some(pending) = self.requests.get(id) else { return };
+        let Some(fetch) = &pending.fetch else { return };
+        let (acquires, member) = (usize::from(fetch.acquires), pending.member.clone());
+        let mut has_locks = false;
+        for at in fetch.partitions.clone() {
+            if let Err(error) = self.use_slot(at, context) {
+                self.requests
+                    .get_mut(id)
+                    .into_iter()
+                    .for_each(|it| it.fail_partition(at, error.clone()));
+            } else if let Some(slot) = self.slots.get_mut(&at) {
+                slot.fetches = (slot.fetches.0 + 1, slot.fetches.1 + acquires);
+                has_locks |= slot
+                    .share()
+                    .zip(member.as_ref())
+                    .is_some_and(|(it, member)| it.has_locks_of(member));
+            }
+        }
+        self.requests.fetching.insert(id);
+        if has_locks || self.requests.get(id).is_some_and(|pending| pending.is_brief) {
+            self.requests.impatient.insert(id);
+        }
+    }
+
+    /// Lets a request no longer wait for records.
+    pub(super) fn end_fetch(&mut self, id: RequestId) {
+        self.requests.touched.insert(id);
+        if !self.requests.fetching.remove(&id) {
+            return;
+        }
+        self.requests.impatient.remove(&id);
+        let Some(fetch) = self.requests.get(id).and_then(|it| it.fetch.as_ref()) else { return };
+        for at in &fetch.partitions {
+            if let Some(Slot { fetches, .. }) = self.slots.get_mut(at) {
+                *fetches = (fetches.0 - 1, fetches.1 - usize::from(fetch.acquires));
+            }
+        }
+    }
+
+    pub(super) fn end_fetches_of(&mut self, member: &Member) {
+        for id in self.requests.fetching.clone() {
+            if self.requests.get(id).is_some_and(|it| it.member.as_ref() == Some(member)) {
+                self.end_wait(id);
+            }
+        }
+    }
+
+    /// Gives the fetches that wait for a partition its error.
+    pub(super) fn fail_fetches(&mut self, at: TopicPartition, error: &ApiError) {
+        let Some(slot) = self.slots.get_mut(&at).filter(|slot| slot.fetches.0 > 0) else { return };
+        slot.fetches = (0, 0);
+        for id in self.requests.fetching.clone() {
+            if let Some(pending) =
+                self.requests.get_mut(id).filter(|it| it.partitions().contains(&at))
+            {
+                pending.fail_partition(at, QueueError::Log(error.clone()));
+                self.requests.impatient.insert(id);
+            }
+        }
+    }
+
+    /// Serves the fetches that acquire, and then wakes those that only wait.
+    pub(super) fn serve(&mut self, context: &QueueContext<'_>) {
+        let offers = |(at, slot): (&TopicPartition, &mut Slot)| {
+            (slot.fetches.0 > 0 && slot.share()?.may_offer(context.settings)).then_some(*at)
+        };
+        let mut offering: BTreeSet<_> = self.slots.iter_mut().filter_map(offers).collect();
+        for acquires in [true, false] {
+            let mut next = RequestId(0);
+            while !offering.is_empty()
+                && let Some(&id) = self.requests.fetching.range(next..).next()
+            {
+                next = RequestId(id.0 + 1);
+                self.serve_one(id, acquires, &mut offering, context);
+            }
+        }
+    }
+
+    /// Removes the partitions that have nothing more from `offering`.
+    fn serve_one(
+        &mut self,
+        id: RequestId,
+        acquires: bool,
+        offering: &mut BTreeSet<TopicPartition>,
+        context: &QueueContext<'_>,
+    ) {
+        let Some(Pending { fetch: Some(fetch), member, parts, response, .. }) =
+            self.requests.get_mut(id)
+        else {
+            return;
+        };
+        if fetch.acquires != acquires || fetch.partitions.is_empty() {
+            return;
+        }
+        // No partition comes first every time, or it could starve the others.
+        let (later, first) = fetch.partitions.split_at(self.random.usize(..fetch.partitions.len()));
+        let mut room = Room::of(fetch);
+        for at in first.iter().chain(later) {
+            let Some(slot) = self.slots.get_mut(at).filter(|_| offering.contains(at)) else {
+                continue;
+            };
+            let Stage::Open(share) = &mut slot.stage else { continue };
+            let had_all_room = room.is_empty();
+            let is_served = if acquires {
+                share.acquire(id, member.as_ref(), &mut room, context)
+            } else {
+                share.promise(fetch.records_max, context)
+            };
+            *parts += usize::from(is_served && acquires);
+            response.is_ready |= is_served && !acquires;
+            slot.was_served |= is_served;
+            if !is_served && had_all_room {
+                offering.remove(at);
+            }
+            if room.records() == 0 || response.is_ready {
+                break;
+            }
+        }
+        if response.is_ready {
+            self.end_wait(id);
+        } else if !room.is_empty() {
+            self.end_fetch(id);
+        }
+    }
+
+    /// Begins the reads and sends the letters of all share partitions. One rescan is in flight, and they take turns.
+    pub(super) fn begin_work(&mut self, context: &QueueContext<'_>) {
+        let mut may_rescan = !self.open_shares().any(|share| share.is_rescanning());
+        let mut partitions: Vec<_> = self.partitions().collect();
+        let first = self.random.usize(..partitions.len().max(1));
+        partitions.rotate_left(first);
+        for at in partitions {
+            let Some(slot) = self.slots.get_mut(&at) else { continue };
+            let scans = std::mem::take(&mut slot.was_served) || slot.fetches.0 > 0;
+            let demand = Demand { scans, loads: slot.fetches.1 > 0 };
+            let Some(share) = slot.share() else { continue };
+            share.begin_work(demand, may_rescan, context, &mut self.effects);
+            may_rescan &= !share.is_rescanning();
+            if let Some(error) = share.read_error().cloned() {
+                self.fail_fetches(at, &error);
+            }
+        }
+    }
+
+    /// Ends the fetches that must not wait any longer.
+    pub(super) fn end_fetches(&mut self, context: &QueueContext<'_>) {
+        while let Some(id) = self.requests.pop_due(context.now) {
+            self.end_wait(id);
+        }
+        for id in self.requests.impatient.clone() {
+            let Some(pending) = self.requests.get(id) else { continue };
+            let is_busy = |at: &TopicPartition| match self.slots.get(at).map(|slot| &slot.stage) {
+                Some(Stage::Open(share)) => share.is_busy(context.now),
+                stage => stage.is_some(),
+            };
+            let has_nothing = pending.is_brief && !pending.partitions().iter().any(is_busy);
+            if has_nothing
+                || self.impatience(pending, context).is_some_and(|end| end <= context.now)
+            {
+                self.end_wait(id);
+            }
+        }
+    }
+
+    /// The end of a fetch, if records wait for the locks of its member.
+    fn impatience(&self, pending: &Pending, context: &QueueContext<'_>) -> Option<Monotonic> {
+        let member = pending.member.as_ref()?;
+        let waits = |at: &TopicPartition| match self.slots.get(at).map(|slot| &slot.stage) {
+            Some(Stage::Open(share)) => share.waits_for(member, context.settings),
+            _ => false,
+        };
+        pending.partitions().iter().any(waits).then(|| pending.arrived.plus(WAIT_WITH_LOCKS))
+    }
+
+    pub(super) fn next_impatience(&self, context: &QueueContext<'_>) -> Option<Monotonic> {
+        let pending = self.requests.impatient.iter().filter_map(|id| self.requests.get(*id));
+        pending.filter_map(|pending| self.impatience(pending, context)).min()
+    }
+}

@@ -1,0 +1,129 @@
+//! The one request of workers, *acknowledge and acquire*, and its response, independent of the wire protocol.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use thalweg_protocol::native::{AcquiredRange, ApiError, Verdict};
+use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+
+/// The member id of a Kafka client, to which its locks belong.
+pub type Member = Arc<str>;
+
+/// The driver's number for a request. Later requests have higher numbers, and are served later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RequestId(pub u64);
+
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// `None` for our own workers, whose locks belong to the holder of their receipt.
+    pub member: Option<Member>,
+    /// Applied first. Each succeeds or fails as a whole.
+    pub acknowledgements: Vec<(TopicPartition, Acknowledgement)>,
+    pub fetch: Option<Fetch>,
+    /// Whether the member's session ends, which returns its remaining locks.
+    pub closes: bool,
+    /// The time after which the response no longer waits for saves.
+    pub timeout: Duration,
+}
+
+#[derive(Clone, Debug)]
+pub struct Fetch {
+    pub partitions: Vec<TopicPartition>,
+    /// At least 1.
+    pub records_max: usize,
+    /// The first record may exceed it.
+    pub bytes_max: usize,
+    /// The time to wait for records. A fetch without it still waits briefly for opens and reads.
+    pub wait: Duration,
+    /// Otherwise the fetch only reports that it could acquire a record.
+    pub acquires: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Acknowledgement {
+    Receipt(Receipt, Decision),
+    /// Records that the request's member has locked. The ranges must ascend.
+    Ranges(Vec<OffsetRange>),
+}
+
+/// One delivery of a record. It stays valid at the next leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Receipt {
+    pub offset: Offset,
+    pub attempt: u16,
+    /// The leader epoch of the record, which tells it from a later record at the same offset.
+    pub leader_epoch: LeaderEpoch,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decision {
+    pub verdict: Verdict,
+    /// Replaces the back-off after a release.
+    pub delay: Option<Duration>,
+    /// The worker's text for a dead letter; empty if it has none.
+    pub reason: String,
+}
+
+impl From<Verdict> for Decision {
+    fn from(verdict: Verdict) -> Self {
+        Self { verdict, delay: None, reason: String::new() }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OffsetRange {
+    pub first: Offset,
+    pub last: Offset,
+    /// One verdict for all offsets, or one for each offset.
+    pub verdicts: Vec<Verdict>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Response {
+    /// The results of the acknowledgements, in their order.
+    pub acknowledged: Vec<Result<(), QueueError>>,
+    /// The partitions of the fetch that have records or an error.
+    pub partitions: Vec<(TopicPartition, Result<Delivery, QueueError>)>,
+    /// The remaining time of the acquired and the renewed locks; without any, the duration of a new lock.
+    pub lock: Duration,
+    /// Whether a fetch that does not acquire has found a record.
+    pub is_ready: bool,
+}
+
+/// The acquired records of one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Delivery {
+    /// Batches with exactly these records.
+    pub records: Bytes,
+    pub acquired: Vec<AcquiredRange>,
+}
+
+/// Why an acknowledgement or a partition has failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum QueueError {
+    #[error(
+        "the record at offset {offset} is not locked for this worker: its lock has expired, was given up, or belongs to another worker"
+    )]
+    LockLost { offset: Offset },
+    #[error("the acknowledgement may or may not be stored; repeat it")]
+    Unconfirmed,
+    #[error("the ranges must ascend without overlaps, and have one type or a type for each offset")]
+    InvalidRanges,
+    #[error("the queue forbids renewals by share.renew.acknowledge.enable")]
+    RenewalForbidden,
+    /// The partition cannot be read here.
+    #[error(transparent)]
+    Log(ApiError),
+}
+
+impl QueueError {
+    pub const fn code(&self) -> ErrorCode {
+        match self {
+            Self::LockLost { .. } => ErrorCode::LockLost,
+            Self::Unconfirmed => ErrorCode::OutcomeUnknown,
+            Self::InvalidRanges | Self::RenewalForbidden => ErrorCode::InvalidRequest,
+            Self::Log(error) => error.code,
+        }
+    }
+}

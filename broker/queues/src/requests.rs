@@ -1,0 +1,151 @@
+//! The requests of a queue that have no response yet.
+//!
+//! A request first *fetches*: it waits for records. Its response then waits for all its *parts*: acknowledgements whose share
+//! partition is still opening, and tickets.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::TopicPartition;
+
+use crate::request::{Acknowledgement, Fetch, Member, QueueError, Request, RequestId, Response};
+
+/// The longest time for which a fetch without a wait waits for opens and reads.
+const BRIEF_WAIT: Duration = Duration::from_secs(2);
+
+#[derive(Debug)]
+pub(crate) struct Pending {
+    pub(crate) member: Option<Member>,
+    pub(crate) acknowledgements: Vec<(TopicPartition, Acknowledgement)>,
+    /// Its partitions are distinct. Those that have failed are removed.
+    pub(crate) fetch: Option<Fetch>,
+    pub(crate) response: Response,
+    /// The number of parts for which the response waits.
+    pub(crate) parts: usize,
+    /// The earliest end of the locks in the response.
+    pub(crate) expires: Option<Monotonic>,
+    pub(crate) arrived: Monotonic,
+    /// Whether its fetch ends as soon as no partition is busy.
+    pub(crate) is_brief: bool,
+    wait_end: Monotonic,
+    deadline: Monotonic,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Requests {
+    pending: BTreeMap<RequestId, Pending>,
+    /// The requests that wait for records.
+    pub(crate) fetching: BTreeSet<RequestId>,
+    /// Those among them that may end before their time: brief fetches, and fetches of members with locks.
+    pub(crate) impatient: BTreeSet<RequestId>,
+    /// The ends of the waits, and the deadlines.
+    timers: BTreeSet<(Monotonic, RequestId)>,
+    /// The requests that may be complete.
+    pub(crate) touched: BTreeSet<RequestId>,
+}
+
+impl Pending {
+    pub(crate) fn new(request: Request, now: Monotonic) -> Self {
+        let Request { member, acknowledgements, mut fetch, timeout, .. } = request;
+        if let Some(fetch) = &mut fetch {
+            fetch.partitions.sort_unstable();
+            fetch.partitions.dedup();
+        }
+        let wait = fetch.as_ref().map_or(Duration::ZERO, |fetch| fetch.wait);
+        let acknowledged = vec![Err(QueueError::Unconfirmed); acknowledgements.len()];
+        Self {
+            member,
+            acknowledgements,
+            fetch,
+            response: Response { acknowledged, ..Response::default() },
+            parts: 0,
+            expires: None,
+            arrived: now,
+            is_brief: wait.is_zero(),
+            wait_end: now.plus(if wait.is_zero() { BRIEF_WAIT } else { wait }.min(timeout)),
+            deadline: now.plus(timeout),
+        }
+    }
+
+    pub(crate) fn partitions(&self) -> &[TopicPartition] {
+        self.fetch.as_ref().map_or(&[], |fetch| &fetch.partitions)
+    }
+
+    pub(crate) fn may_wait(&self, now: Monotonic) -> bool {
+        now < self.wait_end
+    }
+
+    pub(crate) fn is_overdue(&self, now: Monotonic) -> bool {
+        self.deadline <= now
+    }
+
+    pub(crate) fn has_records(&self) -> bool {
+        self.response.partitions.iter().any(|(_, delivery)| delivery.is_ok())
+    }
+
+    pub(crate) fn note_locks(&mut self, expires: Monotonic) {
+        self.expires = Some(self.expires.map_or(expires, |other| other.min(expires)));
+    }
+
+    /// Reports the error of a partition soon, as a fetch of a consumer does.
+    pub(crate) fn fail_partition(&mut self, at: TopicPartition, error: QueueError) {
+        if let Some(fetch) = &mut self.fetch {
+            fetch.partitions.retain(|other| *other != at);
+        }
+        self.response.partitions.push((at, Err(error)));
+        self.is_brief = true;
+    }
+}
+
+impl Requests {
+    pub(crate) fn insert(&mut self, id: RequestId, pending: Pending) {
+        self.timers.extend([(pending.wait_end, id), (pending.deadline, id)]);
+        self.touched.insert(id);
+        self.pending.insert(id, pending);
+    }
+
+    pub(crate) fn get(&self, id: RequestId) -> Option<&Pending> {
+        self.pending.get(&id)
+    }
+
+    pub(crate) fn get_mut(&mut self, id: RequestId) -> Option<&mut Pending> {
+        self.pending.get_mut(&id)
+    }
+
+    /// Counts one part of a request as done, and returns the request if it is still there.
+    pub(crate) fn complete_part(&mut self, id: RequestId) -> Option<&mut Pending> {
+        let pending = self.pending.get_mut(&id)?;
+        pending.parts -= 1;
+        if pending.parts == 0 {
+            self.touched.insert(id);
+        }
+        Some(pending)
+    }
+
+    /// Removes a request that does not fetch.
+    pub(crate) fn remove(&mut self, id: RequestId) -> Option<Pending> {
+        let pending = self.pending.remove(&id)?;
+        self.timers.remove(&(pending.wait_end, id));
+        self.timers.remove(&(pending.deadline, id));
+        Some(pending)
+    }
+
+    pub(crate) fn ids(&self) -> Vec<RequestId> {
+        self.pending.keys().copied().collect()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.pending.is_empty()
+    }
+
+    /// A request whose wait or deadline has ended.
+    pub(crate) fn pop_due(&mut self, now: Monotonic) -> Option<RequestId> {
+        self.next_timer().filter(|time| *time <= now)?;
+        self.timers.pop_first().map(|(_, id)| id)
+    }
+
+    pub(crate) fn next_timer(&self) -> Option<Monotonic> {
+        self.timers.first().map(|(time, _)| *time)
+    }
+}

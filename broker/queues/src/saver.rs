@@ -1,0 +1,89 @@
+//! Makes the saves of one share partition: a snapshot, then deltas until a new snapshot is cheaper to read.
+
+use std::time::Duration;
+
+use thalweg_groups::{Basis, Save};
+use thalweg_protocol::{LeaderEpoch, Offset};
+
+use crate::backlog::Backlog;
+use crate::context::QueueContext;
+use crate::effect::ShareId;
+use crate::stored::put_entry;
+
+/// The size that the deltas may reach together, however small their snapshot is.
+const DELTAS_BYTES_MIN: usize = 16 * 1024;
+
+#[derive(Debug)]
+pub(crate) struct Saver {
+    /// The newest save that was made, or the basis of the open.
+    basis: Basis,
+    /// The slot and the scanned end of the newest save; `None` before the first save.
+    newest: Option<(u8, Offset)>,
+    snapshot_bytes: usize,
+    deltas_bytes: usize,
+    /// The number of saves that were made.
+    made: u64,
+}
+
+impl Saver {
+    pub(crate) const fn new(basis: Basis) -> Self {
+        Self { basis, newest: None, snapshot_bytes: 0, deltas_bytes: 0, made: 0 }
+    }
+
+    pub(crate) const fn basis(&self) -> Basis {
+        self.basis
+    }
+
+    pub(crate) const fn made(&self) -> u64 {
+        self.made
+    }
+
+    pub(crate) fn has_changes(&self, backlog: &Backlog) -> bool {
+        backlog.entries.has_changes() || self.newest.is_none_or(|(_, end)| end != backlog.end())
+    }
+
+    /// Makes the next save. No lock lasts longer than `lock` from now.
+    pub(crate) fn save(
+        &mut self,
+        share: ShareId,
+        id: u64,
+        backlog: &mut Backlog,
+        lock: Duration,
+        context: &QueueContext<'_>,
+    ) -> Save {
+        let (start, end, changed) =
+            (backlog.start(), backlog.end(), backlog.entries.take_changes());
+        let mut slot =
+            self.newest.filter(|it| it.0 < context.limits.deltas_max).map_or(0, |it| it.0 + 1);
+        let mut entries = Vec::new();
+        if slot > 0 {
+            for offset in changed.range(start..) {
+                put_entry(&mut entries, *offset, backlog.entries.get(*offset));
+            }
+            self.deltas_bytes += entries.len();
+            if self.deltas_bytes > self.snapshot_bytes.max(DELTAS_BYTES_MIN) {
+                slot = 0;
+            }
+        }
+        if slot == 0 {
+            entries.clear();
+            for (offset, entry) in backlog.entries.by_offset() {
+                put_entry(&mut entries, *offset, Some(entry));
+            }
+            (self.snapshot_bytes, self.deltas_bytes) = (entries.len(), 0);
+        }
+        (self.newest, self.made) = (Some((slot, end)), self.made + 1);
+        let end_epoch = context.logs.epoch_at(share.at, end.plus(-1));
+        Save {
+            id,
+            follows: std::mem::replace(&mut self.basis, Basis::Save { id }),
+            leader_epoch: share.leader_epoch,
+            slot,
+            start,
+            end_epoch: end_epoch.unwrap_or(LeaderEpoch::UNCHECKED),
+            lock_ms: u32::try_from(lock.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX),
+            progress: backlog.progress(),
+            entries: entries.into(),
+        }
+    }
+}

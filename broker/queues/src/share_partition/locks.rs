@@ -1,0 +1,373 @@
+//! Acquires records, and ends or renews their locks.
+
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_base::config::GroupSettings;
+use thalweg_protocol::native::Verdict;
+use thalweg_protocol::{LeaderEpoch, Offset};
+
+use super::{LockTerm, Part, SharePartition, Ticket};
+use crate::context::QueueContext;
+use crate::delivery::{DeliveryBuilder, Room};
+use crate::entries::{Death, Entry, Lock, State};
+use crate::request::{
+    Acknowledgement, Decision, Delivery, Member, OffsetRange, QueueError, Receipt, RequestId,
+};
+
+/// Kafka's protocol has a signed number of 16 bits for the attempts.
+const ATTEMPTS_MAX: u16 = 32_767;
+
+/// The time for which a record counts for the worker that was woken for it.
+const PROMISE: Duration = Duration::from_millis(20);
+
+/// The bytes of a worker's reason that a dead letter keeps.
+const REASON_BYTES_MAX: usize = 1_024;
+
+impl SharePartition {
+    /// The number of further records that may be locked.
+    pub(super) fn lock_room(&self, settings: &GroupSettings) -> usize {
+        usize::from(settings.locks_max).saturating_sub(self.backlog.entries.index().locked)
+    }
+
+    /// The lowest available record, unless it must wait for the high watermark or for a transaction.
+    pub(super) fn first_available(&self) -> Option<Offset> {
+        let first = self.backlog.entries.index().available.first();
+        first.copied().filter(|offset| *offset < self.log.readable_end)
+    }
+
+    /// Whether a fetch may find a record without a read.
+    pub(crate) fn may_offer(&self, settings: &GroupSettings) -> bool {
+        self.lock_room(settings) > 0
+            && (self.first_available().is_some() || !self.ahead.0.is_empty())
+    }
+
+    /// Locks the lowest available records that fit into `room`. Stops at a record that must be read first. Returns whether a
+    /// ticket with records waits for the next save.
+    pub(crate) fn acquire(
+        &mut self,
+        request: RequestId,
+        member: Option<&Member>,
+        room: &mut Room,
+        context: &QueueContext<'_>,
+    ) -> bool {
+        let (mut builder, attempts_max) =
+            (DeliveryBuilder::default(), context.settings.attempts_max);
+        loop {
+            let wanted = room.records().min(self.lock_room(context.settings));
+            if wanted > 0 && self.backlog.entries.index().available.is_empty() {
+                self.scan(wanted, context);
+            }
+            let Some(offset) = self.first_available().filter(|_| wanted > 0) else { break };
+            let Some((batch, index)) = self.cache.find(offset) else { break };
+            let attempts = self.backlog.entries.get(offset).map_or(0, |entry| entry.attempts);
+            let due = batch.records[index].due;
+            if attempts == 0 && due > context.wall {
+                self.backlog.entries.set_state(offset, State::Delayed(due));
+                continue;
+            }
+            // A record that crashes its worker must not use up the last attempt of its neighbours.
+            let is_alone = attempts > 0 && attempts_max > 0 && attempts + 1 >= attempts_max;
+            if !room.take(builder.cost(batch, index), is_alone) {
+                break;
+            }
+            let attempts = (attempts + 1).min(ATTEMPTS_MAX);
+            let epoch =
+                || context.logs.epoch_at(self.id.at, offset).unwrap_or(LeaderEpoch::UNCHECKED);
+            builder.add(batch, index, attempts, epoch);
+            let lock = Lock { member: member.cloned(), expires: context.now, is_pending: true };
+            self.backlog.entries.change(offset, |entry| {
+                (entry.attempts, entry.state) = (attempts, State::Locked(lock));
+            });
+            self.promised.0 = self.promised.0.saturating_sub(1);
+        }
+        let Some(delivery) = builder.build() else { return false };
+        self.unsaved.push(Ticket { request, part: Part::Acquired(delivery) });
+        true
+    }
+
+    /// Counts up to `records` available records for a worker that is woken. Returns false if all count for others already.
+    pub(crate) fn promise(&mut self, records: usize, context: &QueueContext<'_>) -> bool {
+        let wanted = self.promised.0.saturating_add(records).min(self.lock_room(context.settings));
+        self.scan(wanted, context);
+        let available =
+            self.first_available().map_or(0, |_| self.backlog.entries.index().available.len());
+        let promised = wanted.min(available);
+        if promised <= self.promised.0 {
+            return false;
+        }
+        let until = if self.promised.0 == 0 { context.now.plus(PROMISE) } else { self.promised.1 };
+        self.promised = (promised, until);
+        true
+    }
+
+    pub(crate) fn has_locks_of(&self, member: &Member) -> bool {
+        self.backlog.entries.index().members.contains_key(member)
+    }
+
+    /// Whether records may wait for an acknowledgement of this member.
+    pub(crate) fn waits_for(&self, member: &Member, settings: &GroupSettings) -> bool {
+        self.has_locks_of(member)
+            && (self.backlog.keys().may_have_waiting() || self.lock_room(settings) == 0)
+    }
+
+    /// Applies the acknowledgement with this index as a whole, or not at all. After a success, a ticket waits for the next save.
+    pub(crate) fn acknowledge(
+        &mut self,
+        (request, index): (RequestId, usize),
+        member: Option<&Member>,
+        acknowledgement: &Acknowledgement,
+        context: &QueueContext<'_>,
+    ) -> Result<(), QueueError> {
+        let mut renewed = Vec::new();
+        match acknowledgement {
+            Acknowledgement::Receipt(receipt, decision) => {
+                check_renewal(&[decision.verdict], context.settings)?;
+                if self.check_receipt(*receipt, decision.verdict, context)? {
+                    self.decide(receipt.offset, decision, &mut renewed, context);
+                }
+            }
+            Acknowledgement::Ranges(ranges) => {
+                check_ranges(ranges, context.settings)?;
+                ranges.iter().try_for_each(|range| self.check_locks(range, member))?;
+                for OffsetRange { first, last, verdicts } in ranges {
+                    for (offset, verdict) in (first.get()..=last.get()).zip(verdicts.iter().cycle())
+                    {
+                        self.decide(Offset::new(offset), &(*verdict).into(), &mut renewed, context);
+                    }
+                }
+            }
+        }
+        self.unsaved.push(Ticket { request, part: Part::Acknowledged(index, renewed) });
+        Ok(())
+    }
+
+    /// Returns whether the receipt has its lock. Accepting or rejecting succeeds without the lock if the record is finished,
+    /// so that a worker can repeat it.
+    fn check_receipt(
+        &self,
+        Receipt { offset, attempt, leader_epoch }: Receipt,
+        verdict: Verdict,
+        context: &QueueContext<'_>,
+    ) -> Result<bool, QueueError> {
+        let is_scanned = (Offset::ZERO..self.backlog.end()).contains(&offset);
+        let is_same = context.logs.epoch_at(self.id.at, offset).is_none_or(|it| it == leader_epoch);
+        let entry = self.backlog.entries.get(offset);
+        let is_latest = entry.is_some_and(|entry| entry.attempts == attempt);
+        match (entry.map(|entry| &entry.state), verdict) {
+            _ if !is_scanned || !is_same => Err(QueueError::LockLost { offset }),
+            (Some(State::Locked(Lock { member: None, .. })), _) if is_latest => Ok(true),
+            (Some(State::Dead(_)), Verdict::Reject) if is_latest => Ok(false),
+            (None | Some(State::Cursor), Verdict::Accept | Verdict::Reject) => Ok(false),
+            _ => Err(QueueError::LockLost { offset }),
+        }
+    }
+
+    /// Walks over the entries, never over the range, which may have 2^63 offsets.
+    fn check_locks(&self, range: &OffsetRange, member: Option<&Member>) -> Result<(), QueueError> {
+        let mut expected = range.first;
+        for (offset, entry) in self.backlog.entries.by_offset().range(range.first..=range.last) {
+            let holder = entry.lock().and_then(|lock| lock.member.as_ref());
+            if *offset != expected || holder.is_none() || holder != member {
+                break;
+            }
+            if expected == range.last {
+                return Ok(());
+            }
+            expected = expected.next();
+        }
+        Err(QueueError::LockLost { offset: expected })
+    }
+
+    fn decide(
+        &mut self,
+        offset: Offset,
+        Decision { verdict, delay, reason }: &Decision,
+        renewed: &mut Vec<(Offset, u16)>,
+        context: &QueueContext<'_>,
+    ) {
+        let because =
+            |what: &str| match reason.split_at(reason.floor_char_boundary(REASON_BYTES_MAX)).0 {
+                "" => what.to_owned(),
+                reason => format!("{what}: {reason}"),
+            };
+        match verdict {
+            Verdict::Accept => {
+                self.tally.accepted += 1;
+                self.backlog.finish(offset);
+            }
+            Verdict::Reject => {
+                self.tally.rejected += 1;
+                self.give_up(offset, &because("rejected"), context);
+            }
+            Verdict::Renew => self.backlog.entries.change(offset, |entry| {
+                if let State::Locked(lock) = &mut entry.state {
+                    lock.is_pending = true;
+                    renewed.push((offset, entry.attempts));
+                }
+            }),
+            Verdict::Return => self.give_back(offset),
+            _ => {
+                self.tally.released += 1;
+                self.fail(offset, *delay, || because("the last attempt has failed"), context);
+            }
+        }
+    }
+
+    fn give_back(&mut self, offset: Offset) {
+        self.tally.returned += 1;
+        self.backlog.entries.set_state(offset, State::Available);
+    }
+
+    /// Ends an attempt that has failed. `reason` is for the letter after the last attempt.
+    fn fail(
+        &mut self,
+        offset: Offset,
+        delay: Option<Duration>,
+        reason: impl FnOnce() -> String,
+        context: &QueueContext<'_>,
+    ) {
+        let GroupSettings { attempts_max, backoff, backoff_max, .. } = *context.settings;
+        let attempts = self.backlog.entries.get(offset).map_or(0, |entry| entry.attempts);
+        if attempts_max > 0 && attempts >= attempts_max {
+            return self.give_up(offset, &reason(), context);
+        }
+        let delay = delay.unwrap_or_else(|| {
+            let doubled = backoff.saturating_mul(1 << attempts.saturating_sub(1).min(31));
+            let capped = doubled.min(backoff_max);
+            capped + capped * self.random.u32(..=100) / 1_000
+        });
+        let due = context.wall.plus(i64::try_from(delay.as_millis()).unwrap_or(i64::MAX));
+        let state = if due > context.wall { State::Delayed(due) } else { State::Available };
+        self.backlog.entries.set_state(offset, state);
+    }
+
+    fn give_up(&mut self, offset: Offset, reason: &str, context: &QueueContext<'_>) {
+        if context.settings.dead_letter_topic.is_none() {
+            self.tally.dead += 1;
+            return self.backlog.finish(offset);
+        }
+        let death = Death { reason: reason.into(), save: self.saver.made() + 1, is_removed: false };
+        self.backlog.entries.set_state(offset, State::Dead(death));
+        self.is_urgent = true;
+    }
+
+    pub(super) fn expire_locks(&mut self, context: &QueueContext<'_>) {
+        while let Some(&(expires, offset)) = self.backlog.entries.index().expiring.first()
+            && expires <= context.now
+        {
+            self.tally.expired += 1;
+            self.fail(
+                offset,
+                None,
+                || "the lock of the last attempt has expired".to_owned(),
+                context,
+            );
+        }
+    }
+
+    /// Returns the locks of a member that has closed its session.
+    pub(crate) fn close_session(&mut self, member: &Member) {
+        for (offset, _) in self.locks_of(member) {
+            self.give_back(offset);
+        }
+    }
+
+    /// Fails the locks of a member whose connection has ended. Locks with key order stay, because the worker may still run.
+    pub(crate) fn lose_session(&mut self, member: &Member, context: &QueueContext<'_>) {
+        for (offset, _) in self.locks_of(member).into_iter().filter(|(_, is_ordered)| !is_ordered) {
+            self.tally.expired += 1;
+            let reason = || "the worker has disconnected during the last attempt".to_owned();
+            self.fail(offset, None, reason, context);
+        }
+    }
+
+    /// The offsets of a member's locks, and whether each has key order.
+    fn locks_of(&self, member: &Member) -> Vec<(Offset, bool)> {
+        let count = self.backlog.entries.index().members.get(member).copied().unwrap_or(0);
+        let is_held =
+            |entry: &Entry| entry.lock().is_some_and(|it| it.member.as_ref() == Some(member));
+        let locks = self.backlog.entries.by_offset().iter().filter(|(_, entry)| is_held(entry));
+        locks.take(count).map(|(offset, entry)| (*offset, entry.hash.is_some())).collect()
+    }
+
+    /// Starts the time of renewed locks whose save is stored. Returns their end, unless a lock has ended meanwhile.
+    pub(crate) fn grant_renewal(
+        &mut self,
+        locks: &[(Offset, u16)],
+        term: LockTerm,
+        now: Monotonic,
+    ) -> Result<Monotonic, QueueError> {
+        let expires = term.sent.plus(term.duration);
+        let mut granted = Ok(expires);
+        for &(offset, attempt) in locks {
+            if !self.start_lock(offset, attempt, expires) || expires <= now {
+                granted = Err(QueueError::LockLost { offset });
+            }
+        }
+        granted
+    }
+
+    /// Starts the time of new locks whose save is stored, and returns their end. Returns the records instead if nobody waits
+    /// for them, if their save has taken half of their time, or if one of the locks has ended meanwhile.
+    pub(crate) fn grant_delivery(
+        &mut self,
+        delivery: &Delivery,
+        is_awaited: bool,
+        term: LockTerm,
+        now: Monotonic,
+    ) -> Option<Monotonic> {
+        let expires = term.sent.plus(term.duration);
+        let mut is_granted = is_awaited && now.since(term.sent) < term.duration / 2;
+        for (offset, attempt) in delivery.attempts() {
+            is_granted &= self.start_lock(offset, attempt, expires);
+        }
+        if !is_granted {
+            for (offset, attempt) in delivery.attempts() {
+                if self.is_locked(offset, attempt) {
+                    self.give_back(offset);
+                }
+            }
+        }
+        is_granted.then_some(expires)
+    }
+
+    fn is_locked(&self, offset: Offset, attempt: u16) -> bool {
+        let entry = self.backlog.entries.get(offset);
+        entry.is_some_and(|entry| entry.attempts == attempt && entry.lock().is_some())
+    }
+
+    fn start_lock(&mut self, offset: Offset, attempt: u16, expires: Monotonic) -> bool {
+        let mut is_started = false;
+        self.backlog.entries.note(offset, |entry| {
+            if let State::Locked(lock) = &mut entry.state
+                && entry.attempts == attempt
+            {
+                (lock.expires, lock.is_pending, is_started) =
+                    (lock.expires.max(expires), false, true);
+            }
+        });
+        self.locks_end = self.locks_end.max(expires);
+        is_started
+    }
+}
+
+fn check_ranges(ranges: &[OffsetRange], settings: &GroupSettings) -> Result<(), QueueError> {
+    let mut before = Offset::NONE;
+    for OffsetRange { first, last, verdicts } in ranges {
+        let has_each = usize::try_from(last.since(*first)).ok() == verdicts.len().checked_sub(1);
+        if *first <= before || last < first || !(verdicts.len() == 1 || has_each) {
+            return Err(QueueError::InvalidRanges);
+        }
+        check_renewal(verdicts, settings)?;
+        before = *last;
+    }
+    Ok(())
+}
+
+fn check_renewal(verdicts: &[Verdict], settings: &GroupSettings) -> Result<(), QueueError> {
+    if !settings.allows_renewal && verdicts.contains(&Verdict::Renew) {
+        return Err(QueueError::RenewalForbidden);
+    }
+    Ok(())
+}

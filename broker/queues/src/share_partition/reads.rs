@@ -1,0 +1,239 @@
+//! Reads the log: the scan finds new records, a rescan finds the next records of keys, and a load gets the record of an entry
+//! again. A share partition has one read in flight. Dead letters are made here, because they copy their records.
+
+use std::time::Duration;
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::native::ApiError;
+use thalweg_protocol::{ErrorCode, Offset};
+
+use super::{Purpose, SharePartition};
+use crate::chunk::Chunk;
+use crate::context::{ENTRIES_MIN, QueueContext};
+use crate::effect::{Effect, Read};
+use crate::entries::{Death, State};
+use crate::letter::{Letter, REMOVED, TOO_LARGE};
+
+const READ_PAUSE: Duration = Duration::from_millis(100);
+const LETTERS_PAUSE: Duration = Duration::from_secs(1);
+
+/// The most letters in one append, and their size from which no further letter is added.
+const LETTERS_MAX: usize = 256;
+const LETTERS_BYTES_MAX: usize = 512 * 1024;
+
+/// The fetches that want records from a share partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Demand {
+    /// Whether a fetch waits, or has just got records.
+    pub(crate) scans: bool,
+    /// Whether a waiting fetch acquires.
+    pub(crate) loads: bool,
+}
+
+impl SharePartition {
+    /// Scans the batches that are read already, until `wanted` records are available.
+    pub(super) fn scan(&mut self, wanted: usize, context: &QueueContext<'_>) {
+        let limits = context.limits;
+        let entries_max =
+            limits.entries_max.min(if self.is_shard_full { ENTRIES_MIN } else { usize::MAX });
+        let is_ordered = context.settings.orders_by_key;
+        'batches: while let Some(batch) = self.ahead.0.front() {
+            let mut is_cached = false;
+            for record in batch.records_from(self.backlog.end()) {
+                if self.backlog.entries.index().available.len() >= wanted {
+                    break 'batches;
+                }
+                let is_paused = !self.backlog.scan(record, is_ordered, entries_max);
+                self.tally.paused_scans += u64::from(is_paused && !self.is_scan_paused);
+                self.is_scan_paused = is_paused;
+                if is_paused {
+                    break 'batches;
+                }
+                if !std::mem::replace(&mut is_cached, true) {
+                    self.cache.insert(batch);
+                }
+            }
+            self.ahead.0.pop_front();
+        }
+        if self.ahead.0.is_empty() {
+            self.backlog.skip_to(self.ahead.1);
+        }
+        self.backlog.cut_lists(limits.waiting_max);
+    }
+
+    pub(crate) fn is_rescanning(&self) -> bool {
+        matches!(self.reading, Some((Purpose::Rescan, _)))
+    }
+
+    /// The error that fetches get while the log cannot be read. Retention may overtake a read, which is no error.
+    pub(crate) fn read_error(&self) -> Option<&ApiError> {
+        let error = self.read_failure.as_ref().map(|(error, _)| error);
+        error.filter(|error| error.code != ErrorCode::OffsetOutOfRange)
+    }
+
+    /// Sends letters, frees memory, and begins the most urgent read.
+    pub(crate) fn begin_work(
+        &mut self,
+        demand: Demand,
+        may_rescan: bool,
+        context: &QueueContext<'_>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let for_letter = self.send_letters(context, effects);
+        // A record that a fetch could not take for another reason must not be evicted and loaded again and again.
+        let for_fetch = self.first_available().filter(|offset| {
+            demand.loads
+                && self.lock_room(context.settings) > 0
+                && self.cache.find(*offset).is_none()
+        });
+        self.cache.trim(self.backlog.start(), context.limits.cache_bytes_max);
+        if self.reading.is_some() || self.read_failure.is_some() {
+            return;
+        }
+        let is_readable = |offset: &Offset| *offset < self.log.readable_end;
+        let load = for_letter.filter(is_readable).or(for_fetch);
+        let scan = Some(self.backlog.end()).filter(|_| demand.scans && self.ahead.0.is_empty());
+        let rescan = self.next_cursor().filter(|(_, from)| may_rescan && is_readable(from));
+        let (purpose, from) = match (load, scan.filter(is_readable), rescan) {
+            (Some(from), ..) => (Purpose::Load, from),
+            (_, Some(from), rescan) if rescan.is_none() || self.rescanned.1 => {
+                self.rescanned.1 = false;
+                (Purpose::Scan, from)
+            }
+            (.., Some((cursor, from))) => {
+                self.rescanned = (cursor, true);
+                (Purpose::Rescan, from)
+            }
+            _ => return,
+        };
+        self.reading = Some((purpose, self.isolation));
+        let read =
+            Read { from, bytes_max: context.limits.read_bytes_max, isolation: self.isolation };
+        effects.push(Effect::Read(self.id, read));
+    }
+
+    /// The cursor whose turn it is, with its list end.
+    fn next_cursor(&self) -> Option<(Offset, Offset)> {
+        let cursors = &self.backlog.entries.index().cursors;
+        let cursor = *cursors.range(self.rescanned.0.next()..).next().or(cursors.first())?;
+        let hash = self.backlog.entries.get(cursor)?.hash?;
+        Some((cursor, self.backlog.keys().list_end(hash)?))
+    }
+
+    pub(crate) fn on_read(&mut self, result: Result<Chunk, ApiError>, context: &QueueContext<'_>) {
+        let Some((purpose, isolation)) = self.reading.take() else { return };
+        let nothing =
+            || ApiError::new(ErrorCode::OffsetOutOfRange, "the read has returned no batch");
+        let chunk = match result
+            .and_then(|it| if it.range.is_empty() { Err(nothing()) } else { Ok(it) })
+        {
+            Ok(chunk) if isolation == self.isolation => chunk,
+            Ok(_) => return,
+            Err(error) => return self.read_failure = Some((error, context.now.plus(READ_PAUSE))),
+        };
+        if purpose == Purpose::Scan {
+            self.ahead = (chunk.batches.into(), chunk.range.end);
+            // Passes a chunk without records.
+            return self.scan(0, context);
+        }
+        if purpose == Purpose::Rescan {
+            self.tally.rescanned_bytes += chunk.stored_bytes as u64;
+            self.backlog.rescanned(&chunk);
+            self.backlog.cut_lists(context.limits.waiting_max);
+        }
+        self.backlog.forget_missing(&chunk);
+        // The first batch is the most recently used, because the read was for its records.
+        for batch in chunk.batches.iter().rev() {
+            self.cache.insert(batch);
+        }
+    }
+
+    /// Sends the letters of dead records whose state is saved. Returns a record that must be read for its letter.
+    fn send_letters(
+        &mut self,
+        context: &QueueContext<'_>,
+        effects: &mut Vec<Effect>,
+    ) -> Option<Offset> {
+        if !self.letters.is_empty() || context.now < self.letters_resume {
+            return None;
+        }
+        let dead = self.backlog.entries.index().dead.iter().take(LETTERS_MAX).copied().collect();
+        let Some(topic) = &context.settings.dead_letter_topic else {
+            self.finish_dead(dead);
+            return None;
+        };
+        let (mut letters, mut bytes, mut unread) = (Vec::new(), 0, None);
+        for offset in dead {
+            let Some(entry) = self.backlog.entries.get(offset) else { continue };
+            let State::Dead(death) = &entry.state else { continue };
+            if death.save > self.confirmed.0 || bytes >= LETTERS_BYTES_MAX {
+                continue;
+            }
+            let Some(letter) = self.letter(offset, entry.attempts, &death.clone(), context) else {
+                unread = unread.or(Some(offset));
+                continue;
+            };
+            bytes += letter.record.as_ref().map_or(0, bytes::Bytes::len);
+            letters.push(letter);
+        }
+        if letters.is_empty() {
+            return unread;
+        }
+        self.letters = letters.iter().map(|letter| letter.offset).collect();
+        if planted(Defect::FinishBeforeLetter) {
+            let sent = std::mem::take(&mut self.letters);
+            self.finish_dead(sent);
+        }
+        effects.push(Effect::AppendLetters(self.id, topic.clone(), letters));
+        None
+    }
+
+    /// `None` if the letter copies a record that must be read first.
+    fn letter(
+        &mut self,
+        offset: Offset,
+        attempts: u16,
+        death: &Death,
+        context: &QueueContext<'_>,
+    ) -> Option<Letter> {
+        let mut letter =
+            Letter { offset, attempts, message: death.reason.to_string(), record: None };
+        if !context.settings.copies_dead_records {
+            return Some(letter);
+        }
+        match self.cache.find(offset) {
+            Some((batch, index))
+                if batch.encoded(index).len() > context.limits.letter_bytes_max =>
+            {
+                letter.message.push_str(TOO_LARGE);
+            }
+            Some((batch, index)) => {
+                let mut record = Vec::new();
+                batch.write(&[index], &mut record);
+                letter.record = Some(record.into());
+            }
+            None if death.is_removed => letter.message.push_str(REMOVED),
+            None => return None,
+        }
+        Some(letter)
+    }
+
+    /// While letters cannot be written, their entries stay and hold back their keys.
+    pub(crate) fn on_letters(&mut self, is_committed: bool, context: &QueueContext<'_>) {
+        let sent = std::mem::take(&mut self.letters);
+        if is_committed {
+            self.finish_dead(sent);
+        } else {
+            self.letters_resume = context.now.plus(LETTERS_PAUSE);
+        }
+    }
+
+    fn finish_dead(&mut self, offsets: Vec<Offset>) {
+        for offset in offsets {
+            self.tally.dead += 1;
+            self.backlog.finish(offset);
+            // The next leader would write the letter again.
+            self.is_urgent = true;
+        }
+    }
+}

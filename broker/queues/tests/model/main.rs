@@ -1,0 +1,49 @@
+//! Random histories of one share partition, with the real [`thalweg_queues::Queue`] and the real shard.
+//!
+//! A history has a tiny cache, few entries and few slots. Reads, calls and letters are late, lost and repeated. The shard is
+//! compacted, torn between two records and loaded again. Leaders are replaced and keep running. Retention, compaction and the
+//! loss of the log's tail remove records. The queue is reset, and its ordering is switched. `judge` sees only what workers
+//! see. In the end the faults stop, and every record must get finished.
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    unreachable_pub,
+    reason = "tests fail by panicking"
+)]
+
+mod judge;
+mod log;
+mod shard;
+mod world;
+
+use thalweg_foundation::defects::Defect;
+use thalweg_foundation::invariants::panic_on_this_thread;
+use thalweg_harness::{assert_caught_by_any, histories};
+
+#[test]
+fn first_histories_keep_the_guarantees() {
+    histories::run_all(100, world::run);
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn random_histories_keep_the_guarantees() {
+    histories::run_all(500, world::run);
+}
+
+#[test]
+fn planted_defects_are_caught() {
+    panic_on_this_thread();
+    let defects = [
+        (Defect::StoreAnySave, "is delivered after it was finished"),
+        (Defect::RespondBeforeSave, "is delivered after it was finished"),
+        (Defect::IgnoreLostTail, "is never finished"),
+        (Defect::DropCursor, "overtakes an earlier record"),
+        (Defect::FinishBeforeLetter, "is never finished"),
+    ];
+    assert_caught_by_any(&defects, 0..300, |seed, _| {
+        world::run(seed, &mut world::Totals::default())
+    });
+}

@@ -1,0 +1,384 @@
+//! The leaders, workers and faults of one history.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_base::config::GroupSettings;
+use thalweg_groups::{QueueCall, QueueReply};
+use thalweg_protocol::batch::BatchReader;
+use thalweg_protocol::native::{ApiError, Verdict};
+use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+use thalweg_queues::{
+    Acknowledgement, Chunk, Delivery, Effect, Fetch, Letter, Limits, Logs, Queue, QueueContext,
+    QueueError, Receipt, Request, RequestId, Response, ShareId,
+};
+
+use crate::judge::{Job, Judge};
+use crate::log::{Log, Record};
+use crate::shard::{AT, GROUP, Shard};
+
+const STEP: Duration = Duration::from_millis(10);
+const FAULTY_STEPS: usize = 1_200;
+const CALM_STEPS_MAX: usize = 40_000;
+
+type Action = fn(&mut World);
+
+struct Leader {
+    log: Log,
+    queue: Queue,
+}
+
+/// Something under way for the leader with an epoch.
+enum Message {
+    Call(QueueCall),
+    /// A call whose sender no longer waits for the reply.
+    Stray(QueueCall),
+    Reply(Option<QueueReply>),
+    Read(ShareId, Result<Chunk, ApiError>),
+    /// With the names of their records.
+    Letters(ShareId, Vec<u64>),
+}
+
+/// A request without a response: a fetch, or an acknowledgement.
+struct Asked {
+    leader: LeaderEpoch,
+    time: Monotonic,
+    acknowledges: Option<(Job, Verdict)>,
+}
+
+struct World {
+    random: fastrand::Rng,
+    now: Monotonic,
+    is_faulty: bool,
+    keys: u8,
+    settings: GroupSettings,
+    limits: Limits,
+    /// The last one is the true leader.
+    leaders: Vec<Leader>,
+    shard: Shard,
+    network: Vec<(LeaderEpoch, Message)>,
+    asked: BTreeMap<RequestId, Asked>,
+    requests: u64,
+    renewals: u64,
+    /// By name, from 1 on.
+    records: Vec<Record>,
+    judge: Judge,
+}
+
+thalweg_harness::totals!(accepted, renewed, retried, dead, rescanned_bytes);
+
+pub fn run(seed: u64, totals: &mut Totals) -> Result<(), String> {
+    let mut world = World::new(seed);
+    let mut weight = |weights: &[usize]| weights[world.random.usize(..weights.len())];
+    let calm: [(Action, usize); 3] =
+        [(World::fetch, 60), (World::work, weight(&[30, 80])), (World::deliver, 300)];
+    let faults: [(Action, usize); 7] = [
+        (World::produce, weight(&[5, 15])),
+        (|it| it.shard.compact_and_load(&mut it.random), weight(&[0, 3])),
+        (|it| it.replace_leader(0), weight(&[0, 1, 4])),
+        (
+            |it| it.leaders.last_mut().unwrap().log.remove_records(&mut it.random),
+            weight(&[0, 0, 3]),
+        ),
+        (|it| it.replace_leader(3), weight(&[0, 0, 2])),
+        (World::reset, weight(&[0, 0, 1])),
+        (World::switch_ordering, weight(&[0, 0, 2])),
+    ];
+    let expand = |(action, weight)| std::iter::repeat_n(action, weight);
+    let all: Vec<_> = calm.into_iter().chain(faults).flat_map(expand).collect();
+    (0..FAULTY_STEPS).try_for_each(|_| world.step(&all))?;
+    world.is_faulty = false;
+    world.leaders.drain(..world.leaders.len() - 1);
+    let calm: Vec<_> = calm.into_iter().flat_map(expand).collect();
+    let (mut progress, mut idle_steps) = (0, 0);
+    for _ in 0..CALM_STEPS_MAX {
+        let unfinished = world.judge.unfinished(world.log()).count();
+        idle_steps = if unfinished == progress { idle_steps + 1 } else { 0 };
+        if unfinished == 0 || idle_steps > 2_000 {
+            break;
+        }
+        progress = unfinished;
+        world.step(&calm)?;
+    }
+    let tally = world.leaders[0].queue.take_tally();
+    totals.accepted += tally.accepted;
+    totals.renewed += world.renewals;
+    totals.retried += tally.released + tally.expired;
+    totals.dead += tally.dead;
+    totals.rescanned_bytes += tally.rescanned_bytes;
+    let unfinished = world.judge.unfinished(world.log()).next();
+    unfinished.map_or(Ok(()), |(offset, _)| Err(format!("offset {offset} is never finished")))
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let settings = GroupSettings {
+            lock_duration: Duration::from_millis(random.choice([400, 1_000]).unwrap()),
+            attempts_max: random.choice([0, 2, 5]).unwrap(),
+            locks_max: random.choice([2, 2_000]).unwrap(),
+            orders_by_key: true,
+            backoff: Duration::from_millis(random.choice([0, 50]).unwrap()),
+            backoff_max: Duration::from_millis(300),
+            dead_letter_topic: Some("dead".parse().unwrap()),
+            copies_dead_records: random.bool(),
+            ..GroupSettings::default()
+        };
+        let limits = Limits {
+            entries_max: random.choice([1, 2, 4, 50]).unwrap(),
+            waiting_max: random.choice([0, 1, 3, 50]).unwrap(),
+            cache_bytes_max: random.choice([0, 1_000, 1 << 20]).unwrap(),
+            read_bytes_max: random.choice([1, 300, 1 << 20]).unwrap(),
+            letter_bytes_max: 1 << 20,
+            deltas_max: random.choice([1, 3, 8]).unwrap(),
+        };
+        Self {
+            now: Monotonic::ZERO,
+            is_faulty: true,
+            keys: random.choice([1, 2, 4, 8]).unwrap(),
+            settings,
+            limits,
+            leaders: vec![Leader { log: Log::new(), queue: Queue::new(GROUP.to_owned(), seed) }],
+            shard: Shard::new(),
+            network: Vec::new(),
+            asked: BTreeMap::new(),
+            requests: 0,
+            renewals: 0,
+            records: Vec::new(),
+            judge: Judge { ordered_after: Some(0), ..Judge::default() },
+            random,
+        }
+    }
+
+    fn log(&self) -> &Log {
+        &self.leaders.last().unwrap().log
+    }
+
+    fn wall(&self) -> TimestampMs {
+        TimestampMs::new(i64::try_from(self.now.get().as_millis()).unwrap())
+    }
+
+    fn fault(&mut self, percent: u8) -> bool {
+        self.is_faulty && self.random.u8(..100) < percent
+    }
+
+    /// Does nothing if that leader has stopped.
+    fn at_leader<T>(
+        &mut self,
+        epoch: LeaderEpoch,
+        act: impl FnOnce(&mut Queue, &QueueContext<'_>) -> T,
+    ) -> Option<T> {
+        let (now, wall, limits) = (self.now, self.wall(), self.limits);
+        let Leader { log, queue } = self.leaders.iter_mut().find(|it| it.log.epoch == epoch)?;
+        Some(act(queue, &QueueContext { now, wall, settings: &self.settings, limits, logs: log }))
+    }
+
+    fn step(&mut self, actions: &[Action]) -> Result<(), String> {
+        self.now = self.now.plus(STEP);
+        actions[self.random.usize(..actions.len())](self);
+        for index in 0..self.leaders.len() {
+            let epoch = self.leaders[index].log.epoch;
+            let effects = self.at_leader(epoch, Queue::step).unwrap();
+            for effect in effects.map_err(|violation| violation.to_string())? {
+                let log = &self.leaders[index].log;
+                let message = match effect {
+                    Effect::Respond(id, response) => {
+                        self.on_response(id, response.unwrap())?;
+                        continue;
+                    }
+                    Effect::Call(call) => Message::Call(call),
+                    Effect::Read(id, read) => Message::Read(id, log.read(read)),
+                    Effect::AppendLetters(id, _, letters) => {
+                        Message::Letters(id, names(&letters, log))
+                    }
+                    Effect::Find(..) => panic!("the queue has an offset"),
+                };
+                self.network.push((epoch, message));
+            }
+        }
+        Ok(())
+    }
+
+    fn deliver(&mut self) {
+        let Some(index) = self.random.choice(0..self.network.len()) else { return };
+        let ((epoch, message), is_lost) = (self.network.swap_remove(index), self.fault(10));
+        let (wall, lost) = (self.wall(), || ApiError::new(ErrorCode::OutcomeUnknown, "lost"));
+        match message {
+            Message::Call(call) if is_lost => {
+                self.network.extend([(epoch, Message::Stray(call)), (epoch, Message::Reply(None))]);
+            }
+            Message::Call(call) => {
+                let is_torn = self.fault(3);
+                self.network.push((epoch, Message::Reply(self.shard.call(call, wall, is_torn))));
+            }
+            Message::Stray(call) => drop(self.shard.call(call, wall, false)),
+            Message::Reply(reply) => {
+                let reply = reply.filter(|_| !is_lost).ok_or_else(lost);
+                self.at_leader(epoch, |queue, context| queue.on_reply(reply, context));
+            }
+            Message::Read(id, chunk) => {
+                self.at_leader(epoch, |queue, context| queue.on_read(id, chunk, context));
+            }
+            Message::Letters(id, names) => {
+                let is_committed = !self.fault(30);
+                self.judge.settled.extend(names.into_iter().filter(|_| is_committed));
+                self.at_leader(epoch, |queue, context| {
+                    queue.on_letters(id, is_committed && !is_lost, context)
+                });
+            }
+        }
+    }
+
+    fn produce(&mut self) {
+        let first = self.records.len();
+        for _ in 0..self.random.u8(1..=3) {
+            let name = u64::try_from(self.records.len()).unwrap() + 1;
+            let key = (!self.fault(10)).then(|| self.random.u8(..self.keys));
+            let due = self.fault(10).then(|| self.wall().plus(self.random.i64(0..1_000)));
+            self.records.push(Record { name, key, due });
+        }
+        self.leaders.last_mut().unwrap().log.append(self.records[first..].to_vec());
+    }
+
+    fn ask(&mut self, acknowledges: Option<(Job, Verdict)>, fetch: Option<Fetch>) {
+        let leader = self.leaders[self.random.usize(..self.leaders.len())].log.epoch;
+        let by_receipt = |(job, verdict): (Job, Verdict)| {
+            (AT, Acknowledgement::Receipt(job.receipt, verdict.into()))
+        };
+        let acknowledgements = acknowledges.map(by_receipt).into_iter().collect();
+        let timeout = Duration::from_secs(2);
+        let request = Request { member: None, acknowledgements, fetch, closes: false, timeout };
+        self.requests += 1;
+        let id = RequestId(self.requests);
+        self.asked.insert(id, Asked { leader, time: self.now, acknowledges });
+        self.at_leader(leader, |queue, context| queue.request(id, request, context));
+    }
+
+    fn fetch(&mut self) {
+        // Workers that take more than they can finish in time would lose all their locks.
+        if !self.is_faulty && self.judge.jobs.len() >= 3 {
+            return;
+        }
+        let (records_max, wait) =
+            (self.random.usize(1..4), Duration::from_millis(self.random.u64(..300)));
+        self.ask(
+            None,
+            Some(Fetch {
+                partitions: vec![AT],
+                records_max,
+                bytes_max: 1 << 20,
+                wait,
+                acquires: true,
+            }),
+        );
+    }
+
+    fn work(&mut self) {
+        let Some(index) = self.random.choice(0..self.judge.jobs.len()) else { return };
+        if self.fault(25) {
+            return self.ask(Some((self.judge.jobs[index], Verdict::Renew)), None);
+        }
+        let job = self.judge.jobs.swap_remove(index);
+        if !self.fault(30) {
+            *self.judge.accepts.entry(job.record.name).or_default() += 1;
+            return self.ask(Some((job, Verdict::Accept)), None);
+        }
+        // Without a verdict, the worker has crashed.
+        let verdicts = [Some(Verdict::Release), Some(Verdict::Reject), Some(Verdict::Return), None];
+        if let Some(verdict) = self.random.choice(verdicts).flatten() {
+            self.ask(Some((job, verdict)), None);
+        }
+    }
+
+    fn is_final(&self, job: Job, verdict: Verdict) -> bool {
+        let is_last = (1..=job.receipt.attempt).contains(&self.settings.attempts_max);
+        matches!(verdict, Verdict::Accept | Verdict::Reject)
+            || verdict == Verdict::Release && is_last
+    }
+
+    fn on_response(&mut self, id: RequestId, response: Response) -> Result<(), String> {
+        let Asked { time, acknowledges, .. } = self.asked.remove(&id).unwrap();
+        let (locked_until, mut granted) = (self.now.plus(response.lock), Vec::new());
+        match (acknowledges, response.acknowledged.first()) {
+            (Some((job, verdict)), Some(Ok(()))) if self.is_final(job, verdict) => {
+                self.judge.confirmed.entry(job.record.name).or_insert(self.now);
+            }
+            (Some((job, Verdict::Accept)), Some(Err(QueueError::LockLost { .. }))) => {
+                *self.judge.accepts.get_mut(&job.record.name).unwrap() -= 1;
+            }
+            (Some((job, Verdict::Renew)), Some(Ok(()))) => {
+                self.renewals += 1;
+                let is_running = self.judge.jobs.iter().any(|it| it.receipt == job.receipt);
+                granted.extend(is_running.then_some(Job { locked_until, ..job }));
+            }
+            _ => {}
+        }
+        for delivery in response.partitions.into_iter().filter_map(|(_, delivery)| delivery.ok()) {
+            for (receipt, name) in receipts(delivery) {
+                let record = self.records[name - 1];
+                if record.due.is_some_and(|due| due > self.wall()) {
+                    return Err(format!("{receipt:?} is delivered before its time"));
+                }
+                granted.push(Job { receipt, record, locked_until });
+            }
+        }
+        let log = &self.leaders.last().unwrap().log;
+        granted.into_iter().try_for_each(|job| self.judge.grant(job, time, self.now, log))
+    }
+
+    /// The last leader may keep running with its own copy of the log.
+    fn replace_leader(&mut self, lost_batches_max: usize) {
+        let mut log = self.log().clone();
+        log.epoch = LeaderEpoch::new(log.epoch.get() + 1);
+        log.lose_tail(self.random.usize(..=lost_batches_max));
+        let kept = usize::from(self.fault(60));
+        self.leaders.drain(..self.leaders.len() - kept);
+        self.leaders.push(Leader { log, queue: Queue::new(GROUP.to_owned(), self.random.u64(..)) });
+        // A log never ends with a compacted batch.
+        self.produce();
+    }
+
+    fn reset(&mut self) {
+        for (id, asked) in std::mem::take(&mut self.asked) {
+            self.at_leader(asked.leader, |queue, _| queue.abandon(id));
+        }
+        let log = &self.leaders.last().unwrap().log;
+        let offset = self.random.i64(0..=log.end());
+        let epoch = log.epoch_at(AT, Offset::new(offset - 1)).unwrap_or(LeaderEpoch::UNCHECKED);
+        self.shard.reset(Offset::new(offset), epoch, log.epoch);
+        self.judge.reset(offset, log);
+    }
+
+    fn switch_ordering(&mut self) {
+        self.settings.orders_by_key ^= true;
+        let last = self.records.last().map_or(0, |record| record.name);
+        self.judge.ordered_after = self.settings.orders_by_key.then_some(last);
+    }
+}
+
+fn names(letters: &[Letter], log: &Log) -> Vec<u64> {
+    let dead =
+        log.records().filter(|(offset, _)| letters.iter().any(|it| it.offset.get() == *offset));
+    dead.map(|(_, record)| record.name).collect()
+}
+
+/// The receipt and the name of each record.
+fn receipts(Delivery { records, acquired }: Delivery) -> Vec<(Receipt, usize)> {
+    let mut found = Vec::new();
+    for batch in BatchReader::new(records) {
+        for record in batch.unwrap().records().unwrap() {
+            let record = record.unwrap();
+            let range =
+                acquired.iter().find(|it| (it.first..=it.last).contains(&record.offset)).unwrap();
+            let receipt = Receipt {
+                offset: record.offset,
+                attempt: range.attempt,
+                leader_epoch: range.leader_epoch,
+            };
+            let name = u64::from_be_bytes(record.value.unwrap()[..].try_into().unwrap());
+            found.push((receipt, usize::try_from(name).unwrap()));
+        }
+    }
+    found
+}
