@@ -1,6 +1,7 @@
 //! Errors of requests and of their partitions, for all protocols.
 
 use thalweg_protocol::access::ResourceKind;
+use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 use thalweg_storage::ReadError;
 
@@ -80,6 +81,12 @@ impl From<PartitionError> for Failure {
             _ => Vec::new(),
         };
         Self { records, ..Self::new(error.code(), error.to_string()).with(hint) }
+    }
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Self {
+        Self::new(error.code, error.message)
     }
 }
 

@@ -8,8 +8,8 @@ use thalweg_foundation::MutexExt;
 use thalweg_protocol::ErrorCode;
 
 use super::Failure;
-use super::read_pool::ReadPool;
 use crate::auth::{Identity, Principal};
+use crate::base::ReadPool;
 use crate::metrics::SearchMetrics;
 
 /// Searches that run at a time.

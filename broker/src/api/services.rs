@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use super::read_pool::ReadPool;
 use super::search_pool::SearchPool;
 use crate::auth::Auth;
-use crate::base::Clock;
+use crate::base::{Clock, ReadPool};
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, MetadataHandle};
 use crate::config::{AppliedDefaults, BrokerConfig, Defaults};
-use crate::coordinator::Coordinator;
+use crate::coordinator::{Coordinator, Queues};
 use crate::metrics::ClientMetrics;
 use crate::partition::{CompactorHandle, Decompressor, Recompression, Table};
 use crate::replication::LeaderSessions;
@@ -26,6 +25,7 @@ pub(crate) struct Services {
     /// Knows what the followers of partitions led here have fetched.
     pub(crate) followers: Arc<LeaderSessions>,
     pub(crate) groups: Coordinator,
+    pub(crate) queues: Queues,
     pub(crate) compactor: CompactorHandle,
     /// Checks batches that decompress to many bytes.
     pub(crate) decompressor: Decompressor,

@@ -10,6 +10,8 @@ pub(super) struct Counts<T = usize> {
     /// The size of subscriptions and assignments of classic members.
     pub(super) classic_bytes: T,
     pub(super) transactional_ids: T,
+    /// The size of the saves of queues.
+    pub(super) save_bytes: T,
 }
 
 /// The totals of all shards.
@@ -40,6 +42,7 @@ impl ShardCounts {
         change(&all.members, old.members, new.members);
         change(&all.classic_bytes, old.classic_bytes, new.classic_bytes);
         change(&all.transactional_ids, old.transactional_ids, new.transactional_ids);
+        change(&all.save_bytes, old.save_bytes, new.save_bytes);
     }
 
     /// The counts of all other shards.
@@ -51,6 +54,7 @@ impl ShardCounts {
             members: others(&all.members, own.members),
             classic_bytes: others(&all.classic_bytes, own.classic_bytes),
             transactional_ids: others(&all.transactional_ids, own.transactional_ids),
+            save_bytes: others(&all.save_bytes, own.save_bytes),
         }
     }
 }
@@ -70,8 +74,9 @@ mod tests {
         let all = Arc::new(Totals::default());
         let mut one = ShardCounts::new(Arc::clone(&all));
         let mut other = ShardCounts::new(Arc::clone(&all));
-        let latest = Counts { groups: 1, members: 7, classic_bytes: 9, transactional_ids: 4 };
-        one.set(Counts { groups: 3, members: 40, classic_bytes: 0, transactional_ids: 8 });
+        let latest =
+            Counts { groups: 1, members: 7, classic_bytes: 9, transactional_ids: 4, save_bytes: 6 };
+        one.set(Counts { groups: 3, members: 40, transactional_ids: 8, ..Counts::default() });
         other.set(Counts { groups: 2, members: 5, ..Counts::default() });
         other.set(latest);
         assert_eq!(one.elsewhere(), latest);

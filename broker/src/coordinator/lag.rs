@@ -3,6 +3,8 @@
 //! Computed outside the data path, on request and periodically for the metrics. For each partition with a lag, reads one
 //! batch, and not again until the group commits another offset. Other brokers are asked about the logs of which this broker
 //! has no in-sync replica.
+//!
+//! The lag of a queue is the unfinished records that its saves have counted, and the records after their scanned ends.
 
 mod elsewhere;
 mod record_time;
@@ -19,12 +21,13 @@ use tokio::time::timeout;
 
 use self::elsewhere::{Elsewhere, Ends, FOR_FINDINGS, FOR_LAG, READS_AT_ONCE};
 use super::log_ends::{AskLogEnds, LogEnd};
-use crate::base::{Clock, GroupPosition};
+use crate::base::{Clock, GroupPosition, QueueFigures, QueueProgress};
 use crate::cluster::MetadataHandle;
+use crate::config::GroupSettings;
 use crate::metrics::{GroupSeries, GroupShown, LagShown};
 use crate::partition::{Partition, Table};
 use thalweg_foundation::MutexExt;
-use thalweg_groups::{DescribedGroup, GroupFigures, GroupState};
+use thalweg_groups::{DescribedGroup, GroupFigures, GroupKind, GroupState};
 
 /// The time for which the description of a group waits for other brokers. Later ages stay unknown.
 const DESCRIPTION_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -75,21 +78,27 @@ impl Lag {
     /// Adds the lag of each partition to the description of a group.
     pub(super) async fn of_group(&self, group: DescribedGroup) -> DescribedGroup {
         let offsets = group.offsets.iter().map(|it| (it.partition, it.committed.offset)).collect();
-        let asked = timeout(DESCRIPTION_WAIT_MAX, self.ask_elsewhere(offsets, FOR_LAG));
+        // A client completes the lag of other groups. That of a queue is final here, so it needs the ends that the leaders have.
+        let is_queue = group.kind == GroupKind::Share;
+        let wanted = if is_queue { FOR_FINDINGS } else { FOR_LAG };
+        let asked = timeout(DESCRIPTION_WAIT_MAX, self.ask_elsewhere(offsets, wanted, !is_queue));
         let ends = asked.await.unwrap_or_default();
         let kept = group.clone();
         let filled = self.away(move |this| {
             let mut group = group;
-            let wall = this.clock.wall();
+            let (wall, reads_committed) =
+                (this.clock.wall(), is_queue && this.reads_committed(&group.group));
             for offset in &mut group.offsets {
                 let at = offset.partition;
                 let is_led = this.led(at).is_some();
-                let Some(position) = this.position(at, offset.committed.offset, &ends) else {
+                let Some(mut position) = this.position(at, offset.committed.offset, &ends) else {
                     continue;
                 };
+                offset.figures =
+                    offset.progress.map(|it| count_queue(&mut position, it, reads_committed, wall));
                 offset.lag_ms = this.age_ms(at, &position, wall).unwrap_or(-1);
                 // For other partitions, the client asks their leaders.
-                if is_led {
+                if is_led || is_queue {
                     offset.log_start = position.log_start;
                     offset.high_watermark = position.high_watermark;
                     offset.lag_records = position.lag_records;
@@ -98,6 +107,10 @@ impl Lag {
             group
         });
         filled.await.unwrap_or(kept)
+    }
+
+    fn reads_committed(&self, group: &str) -> bool {
+        GroupSettings::of(self.metadata.image().group_configs().of(group)).reads_committed
     }
 
     /// The partition, if this broker leads it and already knows the high watermark.
@@ -127,14 +140,17 @@ impl Lag {
         &self,
         mut offsets: Vec<(TopicPartition, Offset)>,
         wanted: &[LogEnd],
+        trusts_followers: bool,
     ) -> Ends {
-        offsets.retain(|(at, _)| self.held(*at).is_none());
+        let replica = if trusts_followers { Self::held } else { Self::led };
+        offsets.retain(|(at, _)| replica(self, *at).is_none());
         let partitions: Vec<_> = offsets.iter().map(|(at, _)| *at).collect();
         let ends = self.elsewhere.ends(&partitions, wanted).await;
         let mut unread = BTreeSet::new();
         for (at, committed) in offsets {
             if let Some(position) = ends.position(at, committed)
                 && position.lag_records > 0
+                && self.held(at).is_none()
                 && self.known_time(at, position.next_offset()).is_none()
             {
                 unread.insert((at, position.next_offset()));
@@ -159,7 +175,10 @@ impl Lag {
         if let Some(partition) = self.led(at) {
             return Some(position_in(&partition, committed));
         }
-        let Some(partition) = self.followed(at) else { return elsewhere.position(at, committed) };
+        if let Some(position) = elsewhere.position(at, committed) {
+            return Some(position);
+        }
+        let partition = self.followed(at)?;
         let mut position = position_in(&partition, committed);
         // A follower learns of the high watermark later than a consumer, which is not beyond the end then.
         if position.is_beyond_end() {
@@ -200,7 +219,7 @@ impl Lag {
         series: Arc<GroupSeries>,
     ) {
         let offsets = figures.iter().flat_map(|group| &group.offsets).copied().collect();
-        let elsewhere = self.ask_elsewhere(offsets, FOR_FINDINGS).await;
+        let elsewhere = self.ask_elsewhere(offsets, FOR_FINDINGS, true).await;
         self.away(move |this| this.show_all(&figures, &elsewhere, is_whole, &series)).await;
     }
 
@@ -220,8 +239,14 @@ impl Lag {
                 GroupState::Reconciling => "reconciling",
                 GroupState::Stable => "stable",
             };
-            let lag = |(at, committed): &(TopicPartition, Offset)| {
-                let position = self.position(*at, *committed, elsewhere)?;
+            let reads_committed = group.queue.is_some() && self.reads_committed(&group.group);
+            let mut figures = Vec::new();
+            let lag = |(index, (at, committed)): (usize, &(TopicPartition, Offset))| {
+                let mut position = self.position(*at, *committed, elsewhere)?;
+                let progress = group.queue.as_ref().and_then(|queue| queue.get(index));
+                figures.extend(
+                    progress.map(|it| count_queue(&mut position, *it, reads_committed, wall)),
+                );
                 let age_ms = self.age_ms(*at, &position, wall);
                 let lag = LagShown {
                     records: position.lag_records.unsigned_abs(),
@@ -229,7 +254,8 @@ impl Lag {
                 };
                 Some((position, (image.topic(at.topic)?.name.clone(), at.partition, lag)))
             };
-            let (positions, known): (Vec<_>, Vec<_>) = group.offsets.iter().filter_map(lag).unzip();
+            let (positions, known): (Vec<_>, Vec<_>) =
+                group.offsets.iter().enumerate().filter_map(lag).unzip();
             let shown = GroupShown {
                 members: group.members,
                 state,
@@ -238,6 +264,7 @@ impl Lag {
                 commits: group.commits,
                 unknown: group.offsets.len() - known.len(),
                 positions: &positions,
+                queue: group.queue.as_ref().map(|_| figures.into_iter().sum()),
             };
             showing.group(&group.group, &shown);
             for (topic, partition, lag) in known {
@@ -251,6 +278,18 @@ impl Lag {
             times.clear();
         }
     }
+}
+
+/// The unfinished records of a queue, which become the lag of its `position`.
+fn count_queue(
+    position: &mut GroupPosition,
+    progress: QueueProgress,
+    reads_committed: bool,
+    wall: TimestampMs,
+) -> QueueFigures {
+    let figures = progress.figures(position, reads_committed, wall);
+    position.lag_records = figures.lag_records();
+    figures
 }
 
 /// The position of a group in a local replica. May wait for the disk.

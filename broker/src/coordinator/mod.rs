@@ -1,15 +1,18 @@
-//! Consumer groups with their committed offsets, and transactions.
+//! Consumer groups with their committed offsets, transactions, and queues.
 //!
 //! Owns the groups and transactional ids whose shard, a partition of the internal topic `__consumer_offsets`, is led here.
 //! Their state is determined by the records in the shard. The pure [`ShardState`] turns requests into records, and one
 //! `replay` applies them, both live and when loading. Each shard has a worker, which appends the records of a round and
-//! sends the responses and markers once the records are committed.
+//! sends the responses and markers once the records are committed. `queues` runs the queues of the partitions that are led
+//! here. Shards and partitions reach each other by `calls`.
 //!
 //! Invariants: a partition has at most one owner in a group; a response or marker is sent only after every record on which it is
 //! based was committed; while a shard is loading, requests wait, and then get "loading", never "no offset".
 
 mod batches;
+mod calls;
 mod counts;
+mod dead_letters;
 mod error;
 mod follow;
 mod heartbeat_watermark;
@@ -18,7 +21,9 @@ mod lag;
 mod load;
 mod load_failure;
 mod log_ends;
+mod messages;
 mod queued;
+mod queues;
 mod restarts;
 mod restored;
 mod router;
@@ -31,9 +36,11 @@ mod topics;
 mod transactions;
 mod writer;
 
+pub use calls::CallShards;
 pub use error::CoordinatorError;
 pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
+pub use messages::{Marked, ShardCall, ShardReply};
+pub(crate) use queues::Queues;
 pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;
-pub use transactions::{CallShards, Marked, ShardCall, ShardReply};

@@ -5,33 +5,34 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use thalweg_protocol::{
-    BrokerId, PartitionIndex, ProducerId, ProducerPair, TopicPartition, TransactionNumber,
+    BrokerId, PartitionIndex, ProducerId, ProducerPair, TopicId, TopicPartition, TransactionNumber,
 };
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
+use super::calls::{CallShards, Calls};
 use super::counts::Totals;
 use super::error::CoordinatorError;
 use super::follow::{Shared, follow};
 use super::job::Job;
 use super::lag::Lag;
 use super::log_ends::AskLogEnds;
+use super::messages::{ShardCall, ShardReply};
+use super::queues::Queues;
 use super::router::Router;
 use super::shard::QUEUE_MAX;
 use super::shard_options::ShardOptions;
-use super::transactions::{
-    CallShards, Calls, Orphans, Permits, ShardCall, ShardReply, send_markers,
-};
+use super::transactions::{Orphans, Permits, send_markers};
 use super::writer::RELEASED_MAX;
-use crate::base::{Clock, Readiness, Tasks};
-use crate::cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC, OPERATIONS_SINCE};
+use crate::base::{Clock, ReadPool, Readiness, Tasks};
+use crate::cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC, OPERATIONS_SINCE, QUEUES_SINCE};
 use crate::config::BrokerConfig;
 use crate::metrics::{CoordinatorMetrics, GroupSeries, TransactionMetrics};
 use crate::partition::Table;
 use thalweg_groups::{
     Answer, DescribedGroup, DescribedTransaction, GroupError, GroupOptions, GroupState,
     ListedGroup, Request, TransactionError, TransactionFigures, TransactionFilter,
-    TransactionOptions, check_group, check_transactional_id,
+    TransactionOptions, check_group, check_queue_name, check_transactional_id,
 };
 
 /// The maximum number of shards that are loaded concurrently.
@@ -93,8 +94,11 @@ impl Coordinator {
         let (table, metadata) = (Arc::clone(&options.table), options.metadata.clone());
         let lag = Lag::new(table, metadata, options.leaders, clock, data);
         let (markers, released) = mpsc::channel(RELEASED_MAX);
+        let mut groups = GroupOptions::of(&config.groups);
+        let memory_share = config.memory_limit.and_then(|it| usize::try_from(it.bytes() / 16).ok());
+        groups.save_bytes_max = groups.save_bytes_max.min(memory_share.unwrap_or(usize::MAX));
         let shard_options = ShardOptions {
-            groups: Arc::new(GroupOptions::of(&config.groups)),
+            groups: Arc::new(groups),
             transactions: TransactionOptions::of(&config.transactions),
             cleanup_interval: config.groups.cleanup_interval_ms.duration(),
             skip_damage: config.groups.skip_damage,
@@ -251,6 +255,36 @@ impl Coordinator {
     ) -> Result<TransactionNumber, CoordinatorError> {
         self.check_transactions()?;
         self.permits.get(id, pair, enlists, participants, timeout).await
+    }
+
+    /// The queues of the partitions that are led here. A broker must call this only once.
+    pub(crate) fn queues(&self, reads: ReadPool, config: &BrokerConfig) -> Queues {
+        Queues::new(self.calls.clone(), reads, config)
+    }
+
+    /// Fails unless the cluster can have a queue with this name.
+    pub fn check_queue(&self, group: &str) -> Result<(), GroupError> {
+        if self.router.image().metadata_version() < QUEUES_SINCE {
+            return Err(GroupError::QueuesNeedUpgrade);
+        }
+        check_queue_name(group)
+    }
+
+    /// The topics in which a queue has offsets or subscriptions. Its shard may be led by any broker.
+    pub async fn topics_of(
+        &self,
+        group: &str,
+        timeout: Duration,
+    ) -> Result<Vec<TopicId>, CoordinatorError> {
+        self.check_queue(group)?;
+        let call = ShardCall::Topics { group: group.to_owned() };
+        match self.calls.call_shard_of(group, call, timeout).await {
+            Some(Ok(ShardReply::Topics(topics))) => Ok(topics),
+            Some(other) => Err(other.err().unwrap_or(CoordinatorError::OtherAnswer)),
+            None => Err(CoordinatorError::Loading {
+                shard: self.router.leader_of(group, timeout).await?.0,
+            }),
+        }
     }
 
     /// Answers the call of another broker, which waits for `timeout`.

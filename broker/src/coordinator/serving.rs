@@ -261,6 +261,7 @@ impl Serving {
             members: groups.members_and_joining(),
             classic_bytes: groups.classic_bytes(),
             transactional_ids: self.state.transactional_ids(),
+            save_bytes: groups.save_bytes(),
         });
         if round.records.iter().any(Record::changes_shares) {
             self.shares.publish(&self.state);
@@ -309,7 +310,9 @@ impl Serving {
 /// suspended past the client's deadline, and confirmations, for which nobody waits. Joins and other requests are dropped.
 fn outlives_timeout(request: &Request) -> bool {
     match request {
-        Request::Heartbeat(beat) => beat.epoch != MemberEpoch::JOIN,
+        Request::Heartbeat(beat) | Request::QueueHeartbeat(beat, _) => {
+            beat.epoch != MemberEpoch::JOIN
+        }
         Request::OfUser(_, request) => outlives_timeout(request),
         Request::ClassicHeartbeat(_) | Request::Leave(_) | Request::Confirm(_) => true,
         _ => false,

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use thalweg_protocol::access::{Operation, ResourceKind};
-use thalweg_protocol::{Offset, TopicId, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::cluster::{Image, Subject, Topic};
 use crate::partition::Table;
@@ -62,10 +62,12 @@ impl Topics for ImageTopics {
         })
     }
 
+    fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
+        self.image.partition(at).map(|entry| entry.leader_epoch)
+    }
+
     fn log_end(&self, at: TopicPartition) -> Option<Offset> {
         let partition = self.table.get(at).ok()?;
-        partition
-            .leads_in(thalweg_protocol::LeaderEpoch::FIRST)
-            .then(|| partition.reader().log_end())
+        partition.leads_in(LeaderEpoch::FIRST).then(|| partition.reader().log_end())
     }
 }

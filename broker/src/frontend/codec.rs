@@ -10,8 +10,8 @@ use thalweg_protocol::native::Api;
 
 use super::incoming::{Frontend, IncomingRequest, RequestKind, Work};
 use super::{kafka, native};
+use crate::api::Services;
 use crate::auth::Rights;
-use crate::cluster::MetadataHandle;
 
 /// Translates between the frames of one connection and `api`.
 pub(crate) enum ConnectionCodec {
@@ -21,8 +21,12 @@ pub(crate) enum ConnectionCodec {
 
 impl ConnectionCodec {
     /// For a Kafka client of this listener.
-    pub(crate) fn kafka(metadata: MetadataHandle, listener: Arc<str>) -> Self {
-        Self::Kafka(Box::new(kafka::Codec::new(metadata, listener)))
+    pub(crate) fn kafka(
+        services: &Services,
+        share_sessions: &Arc<kafka::ShareSessions>,
+        listener: Arc<str>,
+    ) -> Self {
+        Self::Kafka(Box::new(kafka::Codec::new(services, share_sessions, listener)))
     }
 
     pub(crate) const fn frontend(&self) -> Frontend {

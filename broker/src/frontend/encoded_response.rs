@@ -38,8 +38,8 @@ pub(crate) struct Reply<M> {
     /// The error code of each entry that failed, for the metrics.
     error_codes: Vec<ErrorCode>,
     slices: LogSlices,
-    /// The bytes that a search has read for this response.
-    searched_bytes: usize,
+    /// The bytes that a search or a queue has read for this response.
+    read_bytes: usize,
 }
 
 /// Gets the bytes of the records that were read for a response, and returns the response's throttle time in milliseconds.
@@ -81,7 +81,7 @@ impl EncodedResponse {
 
 impl<M> Reply<M> {
     pub(super) fn new(error_codes: Vec<ErrorCode>, message: M) -> Self {
-        Self { message, error_codes, slices: LogSlices::default(), searched_bytes: 0 }
+        Self { message, error_codes, slices: LogSlices::default(), read_bytes: 0 }
     }
 
     /// A response without entries that count as errors.
@@ -95,15 +95,15 @@ impl<M> Reply<M> {
         Self { slices, ..self }
     }
 
-    /// The same response, for which a search has read this many bytes.
+    /// The same response, for which a search or a queue has read this many bytes.
     #[must_use]
-    pub(super) fn with_searched_bytes(self, searched_bytes: usize) -> Self {
-        Self { searched_bytes, ..self }
+    pub(super) fn with_read_bytes(self, read_bytes: usize) -> Self {
+        Self { read_bytes, ..self }
     }
 
     /// The bytes that count against the fetch quota.
     pub(super) const fn record_bytes(&self) -> usize {
-        self.slices.bytes + self.searched_bytes
+        self.slices.bytes + self.read_bytes
     }
 
     pub(super) fn encode(mut self, frame: impl FnOnce(&mut M) -> Chunks) -> EncodedResponse {

@@ -409,7 +409,13 @@ impl Assignment {
     fn settings(&self, topic: &Topic) -> Settings {
         let defaults =
             if topic.internal { &self.defaults.for_internal_topics() } else { &self.defaults };
-        Settings::new(&self.options.config, &TopicConfig::resolve(defaults, &topic.configs))
+        let mut config = TopicConfig::resolve(defaults, &topic.configs);
+        if topic.internal {
+            // The save of a queue is one record of up to 1 MiB, and a refused append reloads its whole shard.
+            config.max_message_bytes =
+                config.max_message_bytes.max(TopicConfig::default().max_message_bytes);
+        }
+        Settings::new(&self.options.config, &config)
     }
 
     fn offline(&mut self, wanted: &Wanted, reason: String) {

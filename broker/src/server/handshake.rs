@@ -189,7 +189,7 @@ impl Greeting {
     /// Completes the handshake of a client.
     pub(super) fn open(
         self,
-        ClientService { identity, services, .. }: &ClientService,
+        ClientService { identity, services, share_sessions, .. }: &ClientService,
         listener: &ListenerContext,
         admitted: Admitted,
     ) -> Opened {
@@ -200,7 +200,7 @@ impl Greeting {
         let response = self.response(identity, &listener.limits, &mechanisms, is_required);
         let codec = match self.handshake {
             Some(_) => ConnectionCodec::Native,
-            None => ConnectionCodec::kafka(services.metadata.clone(), Arc::clone(&listener.name)),
+            None => ConnectionCodec::kafka(services, share_sessions, Arc::clone(&listener.name)),
         };
         let usage = Some(ClientUsage::new(&listener.metrics.clients, codec.frontend()));
         let Self { frames, peer, channel, .. } = self;

@@ -19,6 +19,7 @@ use crate::api::Services;
 use crate::auth::Authorizer;
 use crate::base::{Clock, Tasks};
 use crate::config::Protocol;
+use crate::frontend::ShareSessions;
 use crate::metrics::ConnectionMetrics;
 
 /// The parts of the broker that connections of one listener use.
@@ -58,4 +59,5 @@ pub(super) struct ClientService {
     pub(super) identity: BrokerIdentity,
     pub(super) services: Arc<Services>,
     pub(super) gate: Arc<ClientGate>,
+    pub(super) share_sessions: Arc<ShareSessions>,
 }

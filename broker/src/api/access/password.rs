@@ -4,7 +4,8 @@ use thalweg_protocol::ErrorCode;
 use thalweg_protocol::access::{ScramCredential, ScramHash, Secret};
 use thalweg_sasl::derive_credential;
 
-use crate::api::{Failure, ReadPool};
+use crate::api::Failure;
+use crate::base::ReadPool;
 
 /// With the longest user name, a login with PLAIN still fits the frame limit that applies before a login.
 const PASSWORD_BYTES_MAX: usize = 1024;

@@ -1,17 +1,18 @@
-//! Changes settings of topics and of brokers, which Kafka's tools can name in one request.
+//! Changes settings of topics, brokers and groups, which Kafka's tools can name in one request.
 
 use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::time::Instant;
 
+use super::group_settings::change_group;
 use super::stored_settings::change_settings;
 use crate::api::topics::Alter;
 use crate::api::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict, begin_checked,
 };
-use crate::cluster::request::ChangeSettings;
+use crate::cluster::request::{ChangeGroupConfigs, ChangeSettings};
 use crate::cluster::{DEFAULTS_SINCE, OPERATIONS_SINCE, SettingChange, SettingEdit, TopicChange};
 use crate::config::{Defaults, ListEdit};
 
@@ -26,6 +27,8 @@ pub(crate) struct Request {
 pub(crate) enum Change {
     Topic(TopicChange),
     Broker(BrokerChange),
+    /// The group, and its new values by name; `None` restores the default.
+    Group(String, Vec<(String, Option<String>)>),
 }
 
 /// Changes the throttles of one broker, or the throttles and defaults of all brokers.
@@ -48,6 +51,9 @@ impl Call for Request {
         let check = |change: &Change| match change {
             Change::Topic(_) => Ok(()),
             Change::Broker(_) => guard.require(Operation::AlterConfigs, Resource::Cluster),
+            Change::Group(group, _) => {
+                guard.require(Operation::AlterConfigs, Resource::Group(group))
+            }
         };
         Ok(Permit::each(&mut self.changes, check, |_, failure| Err(failure), |results| results))
     }
@@ -55,11 +61,11 @@ impl Call for Request {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Results> {
         let deadline = Instant::now() + context.timeout;
         let Self { changes, validate_only } = self;
-        let (mut topics, mut brokers) = (Vec::new(), Vec::new());
+        let (mut topics, mut others) = (Vec::new(), Vec::new());
         for (place, change) in changes.into_iter().enumerate() {
             match change {
                 Change::Topic(change) => topics.push(change),
-                Change::Broker(change) => brokers.push((place, change)),
+                other => others.push((place, other)),
             }
         }
         let topics =
@@ -67,9 +73,23 @@ impl Call for Request {
         Started::pending(async move {
             let topics = topics.response().await?.topics;
             let mut results: Results = topics.into_iter().map(|(_, result)| result).collect();
-            for (place, change) in brokers {
-                let result =
-                    alter_broker(&services, &context, change, validate_only, deadline).await;
+            for (place, change) in others {
+                let result = match change {
+                    Change::Broker(change) => {
+                        alter_broker(&services, &context, change, validate_only, deadline).await
+                    }
+                    Change::Group(group, changes) => {
+                        let left = deadline.saturating_duration_since(Instant::now());
+                        change_group(
+                            &services,
+                            &context,
+                            ChangeGroupConfigs { group, changes, validate_only },
+                            left,
+                        )
+                        .await
+                    }
+                    Change::Topic(_) => continue,
+                };
                 results.insert(place.min(results.len()), result);
             }
             Ok(results)

@@ -1,4 +1,4 @@
-//! Describes the settings of topics and of this broker, with their sources.
+//! Describes the settings of topics, groups and this broker, with their sources.
 
 use std::iter::once;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::api::{
     Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict,
 };
 use crate::cluster::{Configs, Endpoint, Image, Rules, TopicSettings};
-use crate::config::{AppliedDefaults, BrokerConfig, DescribedSetting};
+use crate::config::{AppliedDefaults, BrokerConfig, DescribedSetting, GroupSettings};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -30,7 +30,7 @@ pub(crate) enum SettingsOf {
     },
     /// This broker, or [`BrokerId::NONE`]. Others have to be asked themselves.
     Broker(BrokerId),
-    /// Every group has the settings of the broker, even before it exists.
+    /// A group has settings even before it exists.
     Group(String),
 }
 
@@ -46,7 +46,8 @@ pub(crate) struct Response {
 pub(crate) enum Settings {
     Topic(Vec<DescribedSetting>),
     Broker(BrokerSettings),
-    Group(Arc<BrokerConfig>),
+    /// The broker's settings for consumer groups, and the group's own settings.
+    Group(Arc<BrokerConfig>, Vec<DescribedSetting>),
 }
 
 #[derive(Debug)]
@@ -143,7 +144,10 @@ fn describe(
                 stored_for_all,
             }))
         }
-        SettingsOf::Group(_) => Ok(Settings::Group(Arc::clone(&services.config))),
+        SettingsOf::Group(name) => {
+            let own = GroupSettings::describe(image.group_configs().of(name));
+            Ok(Settings::Group(Arc::clone(&services.config), own))
+        }
         SettingsOf::Broker(broker) => {
             let message = format!("this is broker {me}; ask broker {broker} for its settings");
             Err(Failure::new(ErrorCode::InvalidRequest, message))
@@ -168,7 +172,7 @@ fn size(
     };
     let content = match described {
         Ok(Settings::Topic(settings)) => settings.iter().map(of_setting).sum(),
-        Ok(Settings::Broker(_) | Settings::Group(_)) => BROKER_BYTES,
+        Ok(Settings::Broker(_) | Settings::Group(..)) => BROKER_BYTES,
         Err(failure) => failure.message.len(),
     };
     RESOURCE_BYTES + name + content

@@ -1,4 +1,4 @@
-//! Lists the topics and brokers, whose settings `describe_configs` shows.
+//! Lists the topics, brokers and groups, whose settings `describe_configs` shows.
 
 use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict, View};
 

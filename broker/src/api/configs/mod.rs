@@ -1,8 +1,9 @@
-//! Requests that list and change the settings of topics and brokers.
+//! Requests that list and change the settings of topics, brokers and groups.
 
 pub(crate) mod alter_configs;
 mod broker_settings;
 pub(crate) mod describe_configs;
+mod group_settings;
 pub(crate) mod list_config_resources;
 mod stored_settings;
 

@@ -1,6 +1,9 @@
-//! Heartbeats of members whose partitions the broker assigns.
+//! Heartbeats of members whose partitions the broker assigns, and of the members of queues.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::MemberEpoch;
 
 use super::ask::ask;
 use crate::api::{
@@ -8,8 +11,8 @@ use crate::api::{
 };
 use crate::auth::Rights;
 use crate::base::Millis;
-use crate::config::GroupsConfig;
-use crate::coordinator::{self, Answer, Heartbeat, HeartbeatAnswer, Viewer};
+use crate::config::{GroupSettings, GroupsConfig};
+use crate::coordinator::{self, Answer, ClientInfo, Heartbeat, HeartbeatAnswer, Role, Viewer};
 
 /// The number of heartbeats in a session while no partitions move, as in Kafka.
 const HEARTBEATS_PER_SESSION: u32 = 9;
@@ -17,6 +20,70 @@ const HEARTBEATS_PER_SESSION: u32 = 9;
 /// A heartbeat of Kafka's consumers, which leave the session timeout and the interval to the broker.
 #[derive(Debug)]
 pub(crate) struct PacedHeartbeat(pub(crate) Heartbeat);
+
+/// The heartbeat of a worker, whose timeouts are settings of its queue.
+#[derive(Debug)]
+pub(crate) struct QueueHeartbeat {
+    heartbeat: Heartbeat,
+    role: Role,
+}
+
+impl QueueHeartbeat {
+    /// `names` are the member's topics, unless they have not changed.
+    pub(crate) fn new(
+        role: Role,
+        group: String,
+        member: String,
+        epoch: MemberEpoch,
+        names: Option<Vec<String>>,
+    ) -> Self {
+        let heartbeat = Heartbeat {
+            group,
+            member,
+            instance: None,
+            epoch,
+            session_timeout_ms: 0,
+            drain_timeout_ms: 0,
+            names,
+            pattern: None,
+            assignor: None,
+            owned: None,
+            client: ClientInfo::default(),
+            viewer: Viewer::Unrestricted,
+        };
+        Self { heartbeat, role }
+    }
+}
+
+impl Call for QueueHeartbeat {
+    type Response = HeartbeatAnswer;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<HeartbeatAnswer> {
+        self.heartbeat.rule(guard)
+    }
+
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<HeartbeatAnswer> {
+        let Self { heartbeat, role } = self;
+        let settings =
+            GroupSettings::of(services.metadata.image().group_configs().of(&heartbeat.group));
+        let (config, whole) = (&services.config.groups, |time: Duration| {
+            u32::try_from(time.as_millis()).unwrap_or(u32::MAX)
+        });
+        let (min, max) = (ms(config.session_timeout_ms_min), ms(config.session_timeout_ms_max));
+        let session_timeout_ms = whole(settings.session_timeout).min(max).max(min);
+        let heartbeat_interval_ms = whole(settings.heartbeat_interval).min(session_timeout_ms / 3);
+        let heartbeat = with_sender(Heartbeat { session_timeout_ms, ..heartbeat }, &context);
+        ask(
+            &services,
+            coordinator::Request::QueueHeartbeat(heartbeat, role),
+            &context,
+            move |answer| {
+                let Answer::Heartbeat(answer) = answer else { return None };
+                Some(HeartbeatAnswer { heartbeat_interval_ms, ..answer })
+            },
+        )
+    }
+}
 
 impl Call for Heartbeat {
     type Response = HeartbeatAnswer;
@@ -61,16 +128,19 @@ impl Call for PacedHeartbeat {
 
 fn send(
     services: &Services,
-    mut heartbeat: Heartbeat,
+    heartbeat: Heartbeat,
     context: &Context,
     adapt: impl FnOnce(HeartbeatAnswer) -> HeartbeatAnswer + Send + 'static,
 ) -> Started<HeartbeatAnswer> {
-    heartbeat.client = (*context.client).clone();
-    heartbeat.viewer = viewer(&context.rights);
+    let heartbeat = with_sender(heartbeat, context);
     ask(services, coordinator::Request::Heartbeat(heartbeat), context, |answer| {
         let Answer::Heartbeat(answer) = answer else { return None };
         Some(adapt(answer))
     })
+}
+
+fn with_sender(heartbeat: Heartbeat, context: &Context) -> Heartbeat {
+    Heartbeat { client: (*context.client).clone(), viewer: viewer(&context.rights), ..heartbeat }
 }
 
 fn viewer(rights: &Rights) -> Viewer {

@@ -14,8 +14,9 @@ mod size;
 
 pub(crate) use administration::{Delete, Describe, List};
 pub(super) use ask::{ask, check_distinct, for_each, led_shards, refused, with_user};
+pub(super) use audit::audit_offsets;
 pub(crate) use classic::JoinResponse;
 pub(crate) use find::{CoordinatorAt, Find};
-pub(crate) use heartbeat::PacedHeartbeat;
-pub(crate) use offsets::FetchAllOffsets;
-pub(super) use offsets::{EachPartition, done};
+pub(crate) use heartbeat::{PacedHeartbeat, QueueHeartbeat};
+pub(super) use offsets::done;
+pub(crate) use offsets::{EachPartition, FetchAllOffsets};

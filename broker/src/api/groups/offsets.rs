@@ -19,7 +19,7 @@ use crate::coordinator::{
 pub(crate) struct FetchAllOffsets(pub(crate) Vec<FetchOffsets>);
 
 /// One result for each partition, in the order of the request.
-pub(in crate::api) type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
+pub(crate) type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
 
 impl Call for Commit {
     type Response = EachPartition<()>;

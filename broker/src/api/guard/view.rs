@@ -60,6 +60,12 @@ impl View {
         self.image.topics().filter(|topic| self.shows(topic.name.as_str()))
     }
 
+    /// The groups with settings that the caller may describe.
+    pub(crate) fn groups_with_settings(&self) -> impl Iterator<Item = &str> {
+        let groups = self.image.group_configs().iter().map(|(group, _)| group);
+        groups.filter(|group| self.allows(Operation::DescribeConfigs, Resource::Group(group)))
+    }
+
     /// The topic with this id, if the caller may describe it.
     pub(crate) fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.image.topic(id).filter(|topic| self.shows(topic.name.as_str()))

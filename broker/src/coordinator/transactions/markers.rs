@@ -15,9 +15,9 @@ use thalweg_protocol::{
 };
 use tokio::sync::mpsc;
 
-use super::calls::Calls;
-use super::messages::{Marked, ShardCall, ShardReply};
 use crate::cluster::Image;
+use crate::coordinator::calls::Calls;
+use crate::coordinator::messages::{Marked, ShardCall, ShardReply};
 use crate::coordinator::writer::Released;
 
 /// The time for which a participant's leader waits for the commit of a marker.

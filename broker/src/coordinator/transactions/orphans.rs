@@ -11,11 +11,11 @@ use futures_util::future::try_join_all;
 use thalweg_groups::{Answer, Request};
 use thalweg_protocol::{BrokerId, PartitionIndex, ProducerId, TopicPartition, TransactionNumber};
 
-use super::calls::{Calls, is_committed, known_to_any};
-use super::messages::{ShardCall, ShardReply};
 use crate::base::run_blocking;
 use crate::cluster::OFFSETS_TOPIC;
+use crate::coordinator::calls::{Calls, is_committed, known_to_any};
 use crate::coordinator::error::CoordinatorError;
+use crate::coordinator::messages::{ShardCall, ShardReply};
 use crate::partition::OpenTransaction;
 
 /// The time for the answers of all shards, and again for an abort.

@@ -3,16 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_groups::{check_transactional_id, shard_of};
-use thalweg_protocol::{BrokerId, ErrorCode, ProducerPair, TopicPartition, TransactionNumber};
+use thalweg_groups::check_transactional_id;
+use thalweg_protocol::{ErrorCode, ProducerPair, TopicPartition, TransactionNumber};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::calls::Calls;
-use super::messages::{ShardCall, ShardReply};
 use crate::base::Pauses;
-use crate::cluster::{Image, OFFSETS_TOPIC};
+use crate::coordinator::calls::Calls;
 use crate::coordinator::error::CoordinatorError;
+use crate::coordinator::messages::{ShardCall, ShardReply};
 
 /// The longest wait for a permit. The later requests of the producer's connection wait, too.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -55,8 +54,10 @@ impl Permits {
         let _slot = timeout_at(deadline, self.awaited.acquire()).await;
         // Each attempt ends by its own deadline. Only a call that times out replaces a connection that has gone silent.
         while Instant::now() < deadline {
-            match self.attempt(id, call.clone(), deadline).await {
-                Some(Ok(number)) => return Ok(number),
+            let within = deadline.duration_since(Instant::now());
+            match self.calls.call_shard_of(id, call.clone(), within).await {
+                Some(Ok(ShardReply::Permit(number))) => return Ok(number),
+                Some(Ok(_)) => return Err(CoordinatorError::OtherAnswer),
                 Some(Err(error)) if is_final(&error) => return Err(error),
                 Some(Err(error)) => {
                     if error.code() != ErrorCode::TimedOut {
@@ -72,40 +73,6 @@ impl Permits {
         let timeout_ms = timeout.as_millis();
         Err(CoordinatorError::NoPermit { id: id.to_owned(), timeout_ms, reason })
     }
-
-    /// One call to the coordinator. Ends with `None` when the metadata names another, because a dead broker never answers.
-    async fn attempt(
-        &self,
-        id: &str,
-        call: ShardCall,
-        deadline: Instant,
-    ) -> Option<Result<TransactionNumber, CoordinatorError>> {
-        let (router, within) = (&self.calls.router, deadline.duration_since(Instant::now()));
-        let (shard, leader) = match router.leader_of(id, within).await {
-            Ok(found) => found,
-            Err(error) => return Some(Err(error)),
-        };
-        if leader == BrokerId::NONE {
-            return Some(Err(CoordinatorError::NoLeader { shard }));
-        }
-        let mut images = router.options().metadata.subscribe();
-        let replaced = async { images.wait_for(|it| coordinator(it, id) != leader).await.is_ok() };
-        tokio::select! {
-            biased;
-            reply = self.calls.call(leader, call, within) => Some(match reply {
-                Ok(ShardReply::Permit(number)) => Ok(number),
-                Ok(_) => Err(CoordinatorError::OtherAnswer),
-                Err(error) => Err(error),
-            }),
-            true = replaced => None,
-        }
-    }
-}
-
-fn coordinator(image: &Image, id: &str) -> BrokerId {
-    let topic = image.topic_named(OFFSETS_TOPIC);
-    let shard = topic.and_then(|topic| topic.partition(shard_of(id, topic.partitions.len())));
-    shard.map_or(BrokerId::NONE, |entry| entry.leader)
 }
 
 /// Whether another attempt is useless, or would only wait as long again.

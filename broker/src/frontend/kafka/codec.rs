@@ -13,9 +13,11 @@ use super::decode::translator_for;
 use super::old_produce::{is_old_produce, refuse};
 use super::request::RequestContext;
 use super::session::FetchSession;
-use crate::api::View;
+use super::share_sessions::{SessionHolder, ShareSessions};
+use crate::api::{Services, View};
 use crate::auth::Rights;
 use crate::cluster::MetadataHandle;
+use crate::coordinator::Queues;
 use crate::frontend::IncomingRequest;
 
 /// Translates the requests of one client.
@@ -26,11 +28,24 @@ pub(crate) struct Codec {
     /// Responses change it, too. After a panic, a response at worst repeats what the client knows.
     fetch_session: Arc<Mutex<FetchSession>>,
     damage_log: Arc<DamageLog>,
+    share_sessions: SessionHolder,
+    queues: Queues,
 }
 
 impl Codec {
-    pub(crate) fn new(metadata: MetadataHandle, listener: Arc<str>) -> Self {
-        Self { metadata, listener, fetch_session: Arc::default(), damage_log: Arc::default() }
+    pub(crate) fn new(
+        services: &Services,
+        share_sessions: &Arc<ShareSessions>,
+        listener: Arc<str>,
+    ) -> Self {
+        Self {
+            metadata: services.metadata.clone(),
+            listener,
+            fetch_session: Arc::default(),
+            damage_log: Arc::default(),
+            share_sessions: SessionHolder::new(Arc::clone(share_sessions)),
+            queues: services.queues.clone(),
+        }
     }
 
     /// Decodes a request with at most `elements_max` elements in all its lists. The connection of an invalid one has to be
@@ -53,6 +68,7 @@ impl Codec {
             listener: &self.listener,
             fetch_session: &self.fetch_session,
             damage_log: &self.damage_log,
+            share_sessions: &self.share_sessions,
             message: PhantomData,
         };
         if is_unknown_version(&header) {
@@ -67,6 +83,15 @@ impl Codec {
         }
         let translate = translator_for(&header)?;
         translate(context, body).map_err(|error| error.to_string())
+    }
+}
+
+/// A share session ends with the connection that has opened it.
+impl Drop for Codec {
+    fn drop(&mut self) {
+        for (group, member) in self.share_sessions.end() {
+            self.queues.lose_session(&group, member);
+        }
     }
 }
 

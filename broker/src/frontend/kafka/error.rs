@@ -41,6 +41,19 @@ pub(super) fn kafka_error(api: ApiKey, failure: &Failure) -> kafka::ErrorCode {
     }
 }
 
+/// The code of a partition in a response to a share consumer. `api` is `Fetch` for its records, because Java throws on the
+/// same codes as there, and `ShareAcknowledge` for its acknowledgements.
+pub(super) fn share_partition_error(api: ApiKey, failure: &Failure) -> kafka::ErrorCode {
+    match failure.code {
+        ErrorCode::UnknownTopic => kafka::ErrorCode::UNKNOWN_TOPIC_ID,
+        // The request names no leader epoch: this broker is about to begin or to end its leadership.
+        ErrorCode::FencedLeaderEpoch
+        | ErrorCode::UnknownLeaderEpoch
+        | ErrorCode::LeaderNotAvailable => kafka::ErrorCode::NOT_LEADER_OR_FOLLOWER,
+        _ => kafka_error(api, failure),
+    }
+}
+
 fn from_code(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
     let special = match api {
         ApiKey::Produce => in_produce(code),
@@ -83,7 +96,12 @@ fn from_code(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
         | ApiKey::DeleteGroups
         | ApiKey::OffsetDelete
         | ApiKey::ConsumerGroupHeartbeat
-        | ApiKey::ConsumerGroupDescribe => in_groups(api, code),
+        | ApiKey::ConsumerGroupDescribe
+        | ApiKey::ShareGroupHeartbeat
+        | ApiKey::ShareGroupDescribe
+        | ApiKey::DescribeShareGroupOffsets
+        | ApiKey::AlterShareGroupOffsets
+        | ApiKey::DeleteShareGroupOffsets => in_groups(api, code),
         _ => None,
     };
     special.unwrap_or_else(|| general(code))
@@ -336,6 +354,7 @@ fn general(code: ErrorCode) -> kafka::ErrorCode {
         }
         ErrorCode::InvalidTransactionTimeout => kafka::ErrorCode::INVALID_TRANSACTION_TIMEOUT,
         ErrorCode::UnstableOffsets => kafka::ErrorCode::UNSTABLE_OFFSET_COMMIT,
+        ErrorCode::LockLost => kafka::ErrorCode::INVALID_RECORD_STATE,
         ErrorCode::SecurityDisabled => kafka::ErrorCode::SECURITY_DISABLED,
         ErrorCode::UnknownUser => kafka::ErrorCode::RESOURCE_NOT_FOUND,
         ErrorCode::UserExists => kafka::ErrorCode::DUPLICATE_RESOURCE,

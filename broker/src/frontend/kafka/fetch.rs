@@ -185,6 +185,7 @@ mod tests {
     use super::*;
     use crate::api::View;
     use crate::frontend::Work;
+    use crate::frontend::kafka::share_sessions::SessionHolder;
 
     /// The response to a fetch from partitions 0 and 1, as the client decodes it, if the handler returns `result`.
     fn respond(version: i16, result: Result<Response, Failure>) -> FetchResponse {
@@ -199,6 +200,7 @@ mod tests {
             listener: &Arc::from("listener-0"),
             fetch_session: &Arc::default(),
             damage_log: &Arc::default(),
+            share_sessions: &SessionHolder::new(Arc::default()),
             message: PhantomData,
         };
         let mut request = FetchRequest { topics: vec![topic], ..Default::default() };

@@ -1,4 +1,4 @@
-//! Lists the topics and brokers, whose settings `DescribeConfigs` shows. No other resource has settings of its own.
+//! Lists the topics, the brokers and the groups whose settings `DescribeConfigs` shows. No other resource has settings of its own.
 
 use std::sync::Arc;
 
@@ -16,9 +16,10 @@ use crate::frontend::{IncomingRequest, Reply};
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 
-/// All types on the wire. The others are loggers of brokers, subscriptions to metrics of clients, and groups.
-const TYPES: [i8; 5] = [TOPIC, BROKER, 8, 16, 32];
+/// All types on the wire. The others are loggers of brokers, and subscriptions to metrics of clients.
+const TYPES: [i8; 5] = [TOPIC, BROKER, 8, 16, GROUP];
 
 /// From this version on, a request can ask for more than subscriptions to metrics of clients.
 const FIRST_WITH_TYPES: i16 = 1;
@@ -35,7 +36,7 @@ impl Translate for ListConfigResourcesRequest {
             context.version >= FIRST_WITH_TYPES
                 && (types.is_empty() || types.contains(&resource_type))
         };
-        let (wants_brokers, wants_topics) = (wants(BROKER), wants(TOPIC));
+        let [wants_brokers, wants_topics, wants_groups] = [BROKER, TOPIC, GROUP].map(wants);
         let listener = Arc::clone(context.listener);
         context.begin(Request, move |result| {
             let view = match result {
@@ -56,6 +57,10 @@ impl Translate for ListConfigResourcesRequest {
             if wants_topics {
                 config_resources
                     .extend(view.topics().map(|it| resource(TOPIC, it.name.to_string())));
+            }
+            if wants_groups {
+                config_resources
+                    .extend(view.groups_with_settings().map(|it| resource(GROUP, it.to_owned())));
             }
             let response = ListConfigResourcesResponse { config_resources, ..Default::default() };
             Reply::plain(response)

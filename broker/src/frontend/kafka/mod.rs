@@ -37,7 +37,10 @@ mod old_produce;
 mod produce;
 mod request;
 mod session;
+mod share;
+mod share_sessions;
 mod transactions;
 
 pub(crate) use codec::Codec;
 pub(crate) use first_request::first_client_id;
+pub(crate) use share_sessions::ShareSessions;

@@ -9,6 +9,7 @@ use thalweg_protocol::kafka::{ApiKey, Request, Wire, response_frame};
 use super::damage_log::DamageLog;
 use super::error::report_internal;
 use super::session::FetchSession;
+use super::share_sessions::SessionHolder;
 use crate::api::{Call, Failure, View};
 use crate::frontend::{
     EncodedResponse, Exchange, IncomingRequest, Reply, RequestKind, ThrottleTime, Work,
@@ -34,13 +35,24 @@ pub(super) struct RequestContext<'a, R> {
     pub(super) fetch_session: &'a Arc<Mutex<FetchSession>>,
     /// The damage that was logged for the connection.
     pub(super) damage_log: &'a Arc<DamageLog>,
+    /// The share sessions of the broker, as the connection uses them.
+    pub(super) share_sessions: &'a SessionHolder,
     pub(super) message: PhantomData<fn(R)>,
 }
 
 impl<'a> RequestContext<'a, ()> {
     /// The same, for the message `R`.
     pub(super) fn of<R>(self) -> RequestContext<'a, R> {
-        let Self { version, correlation_id, view, listener, fetch_session, damage_log, .. } = self;
+        let Self {
+            version,
+            correlation_id,
+            view,
+            listener,
+            fetch_session,
+            damage_log,
+            share_sessions,
+            ..
+        } = self;
         RequestContext {
             version,
             correlation_id,
@@ -48,6 +60,7 @@ impl<'a> RequestContext<'a, ()> {
             listener,
             fetch_session,
             damage_log,
+            share_sessions,
             message: PhantomData,
         }
     }

@@ -36,5 +36,5 @@ fn found(result: SearchResult) -> Reply<FindRecordsResponse> {
         undecoded: result.undecoded,
     };
     let searched_bytes = usize::try_from(result.bytes_read).unwrap_or(usize::MAX);
-    Reply::plain(response).with_searched_bytes(searched_bytes)
+    Reply::plain(response).with_read_bytes(searched_bytes)
 }

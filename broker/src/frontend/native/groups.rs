@@ -65,16 +65,8 @@ impl Translate for native::GroupHeartbeatRequest {
 
 impl Translate for native::CommitOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let mut items = Vec::new();
-        for topic in self.topics {
-            items.extend(topic.partitions.into_iter().map(|one| CommitItem {
-                partition: TopicPartition::new(topic.topic, one.partition),
-                offset: one.offset,
-                leader_epoch: one.leader_epoch,
-                metadata: one.metadata,
-            }));
-        }
-        let Self { group, member, epoch, transaction, .. } = self;
+        let Self { group, member, epoch, transaction, topics } = self;
+        let items = commit_items(topics);
         let commit = Commit { group, member, instance: None, epoch, is_strict: true, items };
         let respond = |items: Vec<(TopicPartition, Result<(), Failure>)>| {
             let codes = error_codes(&items);
@@ -153,8 +145,12 @@ impl Translate for native::DescribeGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         context.read(groups::Describe(self.groups), |described| {
             let codes = error_codes(&described);
+            let queues = described
+                .iter()
+                .filter_map(|(_, group)| described_queue(group.as_ref().ok()?))
+                .collect();
             let groups = described.into_iter().map(described_group).collect();
-            Reply::new(codes, native::DescribeGroupsResponse { groups })
+            Reply::new(codes, native::DescribeGroupsResponse { groups, queues })
         })
     }
 }
@@ -164,10 +160,15 @@ impl Translate for native::ListGroupsRequest {
         let states = self.states.into_iter().map(wanted_state).collect();
         context.read(groups::List(states), |(listed, missing)| {
             let codes = missing.iter().map(|(_, failure)| failure.code).collect();
+            let queues = listed
+                .iter()
+                .filter(|it| it.kind == GroupKind::Share)
+                .map(|it| it.group.clone())
+                .collect();
             let groups = listed.into_iter().map(listed_group).collect();
             let shard = |(shard, failure)| native::MissingShard { shard, error: error(failure) };
             let missing = missing.into_iter().map(shard).collect();
-            Reply::new(codes, native::ListGroupsResponse { groups, missing })
+            Reply::new(codes, native::ListGroupsResponse { groups, missing, queues })
         })
     }
 }
@@ -186,8 +187,21 @@ impl Translate for native::DeleteGroupsRequest {
     }
 }
 
+pub(super) fn commit_items(topics: Vec<native::CommitTopic>) -> Vec<CommitItem> {
+    let mut items = Vec::new();
+    for topic in topics {
+        items.extend(topic.partitions.into_iter().map(|one| CommitItem {
+            partition: TopicPartition::new(topic.topic, one.partition),
+            offset: one.offset,
+            leader_epoch: one.leader_epoch,
+            metadata: one.metadata,
+        }));
+    }
+    items
+}
+
 /// Flattens the topics, in the order of the request.
-fn partitions(topics: Vec<GroupPartitions>) -> Vec<TopicPartition> {
+pub(super) fn partitions(topics: Vec<GroupPartitions>) -> Vec<TopicPartition> {
     let of_topic = |topic: GroupPartitions| {
         let at = move |partition: PartitionIndex| TopicPartition::new(topic.topic, partition);
         topic.partitions.into_iter().map(at)
@@ -218,7 +232,9 @@ fn coordinator(
     }
 }
 
-fn results(items: Vec<(TopicPartition, Result<(), Failure>)>) -> Vec<native::GroupTopicResult> {
+pub(super) fn results(
+    items: Vec<(TopicPartition, Result<(), Failure>)>,
+) -> Vec<native::GroupTopicResult> {
     by_topic(
         items,
         |at, outcome| native::GroupPartitionResult {
@@ -250,13 +266,14 @@ fn offsets(items: Vec<FetchedOffset>) -> Vec<native::TopicOffsets> {
     )
 }
 
-fn assigned(topic: AssignedTopic) -> native::AssignedTopic {
+pub(super) fn assigned(topic: AssignedTopic) -> native::AssignedTopic {
     native::AssignedTopic { topic: topic.topic, name: topic.name, partitions: topic.partitions }
 }
 
 const fn kind(kind: GroupKind) -> native::GroupKind {
     match kind {
-        GroupKind::Consumer => native::GroupKind::Consumer,
+        // Released clients fail on a third kind, so responses list their queues separately.
+        GroupKind::Consumer | GroupKind::Share => native::GroupKind::Consumer,
         GroupKind::Classic => native::GroupKind::Classic,
     }
 }
@@ -307,6 +324,28 @@ fn described_group(
         },
         Err(failure) => missing_group(group, error(failure)),
     }
+}
+
+fn described_queue(group: &DescribedGroup) -> Option<native::DescribedQueue> {
+    let partition = |offset: &DescribedOffset| {
+        let (figures, TopicPartition { topic, partition }) = (offset.figures?, offset.partition);
+        let [ready, locked, delayed, waiting, dead] = figures.counts();
+        let end = offset.progress?.end;
+        Some(native::DescribedQueuePartition {
+            topic,
+            partition,
+            end,
+            ready,
+            locked,
+            delayed,
+            waiting,
+            dead,
+        })
+    };
+    (group.kind == GroupKind::Share).then(|| native::DescribedQueue {
+        group: group.group.clone(),
+        partitions: group.offsets.iter().filter_map(partition).collect(),
+    })
 }
 
 const fn missing_group(group: String, error: ApiError) -> native::DescribedGroup {

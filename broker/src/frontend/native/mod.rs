@@ -14,6 +14,7 @@ mod groups;
 mod log_ends;
 mod moves;
 mod peers;
+mod queues;
 mod records;
 mod replicas;
 mod request;

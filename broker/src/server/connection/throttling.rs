@@ -61,8 +61,12 @@ impl Throttling {
         let is_heartbeat = matches!(
             kind,
             Some(
-                Native(Api::GroupHeartbeat)
-                    | Kafka(ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat)
+                Native(Api::GroupHeartbeat | Api::QueueHeartbeat)
+                    | Kafka(
+                        ApiKey::Heartbeat
+                            | ApiKey::ConsumerGroupHeartbeat
+                            | ApiKey::ShareGroupHeartbeat
+                    )
             )
         );
         if !is_heartbeat && !time.is_zero() {
@@ -90,5 +94,11 @@ impl Throttling {
 }
 
 const fn reads_records(kind: Option<RequestKind>) -> bool {
-    matches!(kind, Some(Native(Api::Fetch | Api::FindRecords) | Kafka(ApiKey::Fetch)))
+    matches!(
+        kind,
+        Some(
+            Native(Api::Fetch | Api::FindRecords | Api::Receive)
+                | Kafka(ApiKey::Fetch | ApiKey::ShareFetch)
+        )
+    )
 }

@@ -68,6 +68,8 @@ pub struct Restoration {
     cluster: ClusterId,
     config: BrokerConfig,
     now: TimestampMs,
+    queues: Vec<Name>,
+    group_settings: Vec<(String, Configs)>,
     is_finished: bool,
 }
 
@@ -109,7 +111,18 @@ impl Restoration {
             return Err(not_empty());
         }
         let (config, now) = (BrokerConfig::default(), SystemClock::new().wall());
-        Ok(Self { dir, cluster, config, now, is_finished: false })
+        let (queues, group_settings) = (Vec::new(), Vec::new());
+        Ok(Self { dir, cluster, config, now, queues, group_settings, is_finished: false })
+    }
+
+    /// Makes a group a queue, whose start offsets are its committed offsets.
+    pub fn add_queue(&mut self, group: &str) {
+        self.queues.push(group.into());
+    }
+
+    /// Gives a group the settings that were set for it.
+    pub fn add_group_settings(&mut self, group: &str, settings: Configs) {
+        self.group_settings.push((group.to_owned(), settings));
     }
 
     /// Creates an empty log that begins at `start`.
@@ -139,10 +152,15 @@ impl Restoration {
         access: &ExportedAccess,
         settings: &Configs,
     ) -> Result<ClusterId, RestoreError> {
-        if !offsets.is_empty() {
+        if !offsets.is_empty() || !self.queues.is_empty() {
             let shards = usize::try_from(self.config.groups.offsets_partitions).unwrap_or(1);
             let topic = RestoredTopic::of_groups(TopicId::random(), shards);
-            logs.extend(self.write_shards(&topic, &restored_shards(offsets, shards, self.now))?);
+            logs.extend(
+                self.write_shards(
+                    &topic,
+                    &restored_shards(offsets, &self.queues, shards, self.now),
+                )?,
+            );
             topics.push(topic);
         }
         self.write_checkpoints(&logs)?;
@@ -153,6 +171,7 @@ impl Restoration {
             topics: &topics,
             access,
             settings,
+            groups: &self.group_settings,
             producer_max: logs.iter().map(|it| it.producer_max).max().unwrap_or(ProducerId::NONE),
         };
         let records = plan_restoration(&restored, self.now)?;

@@ -1,4 +1,4 @@
-//! Sends calls about transactions, over a connection of their own to each broker.
+//! Sends the calls of transactions and queues, over a connection of their own to each broker.
 //!
 //! A permit waits for markers, and a marker waits for replication. On the connection of a follower, such calls could take
 //! all slots, and keep out the fetch for which they wait.

@@ -8,7 +8,8 @@ use super::error::StartError;
 use super::join::Membership;
 use super::listening::Listening;
 use super::supervision::supervised;
-use crate::api::{ReadPool, SearchPool, Services};
+use crate::api::{SearchPool, Services};
+use crate::base::ReadPool;
 use crate::base::Tasks;
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image};
 use crate::coordinator::{Coordinator, CoordinatorOptions};
@@ -166,6 +167,7 @@ impl Parts {
         compactor: CompactorHandle,
         decompressor: Decompressor,
     ) {
+        let reads = ReadPool::new(READS_MAX, self.listening.metrics.broker.cold_reads.clone());
         let services = Arc::new(Services {
             table: Arc::clone(&self.table),
             metadata: self.membership.metadata.clone(),
@@ -173,11 +175,12 @@ impl Parts {
             checker,
             downtimes: self.follow_downtimes(),
             followers,
+            queues: coordinator.queues(reads.clone(), &self.listening.config),
             groups: coordinator,
             compactor,
             decompressor,
             recompression: Recompression::default(),
-            reads: ReadPool::new(READS_MAX, self.listening.metrics.broker.cold_reads.clone()),
+            reads,
             searches: SearchPool::new(Arc::clone(&self.listening.metrics.search)),
             clients: Arc::clone(&self.listening.metrics.connections.clients),
             auth: Arc::clone(&self.listening.auth),
@@ -191,7 +194,8 @@ impl Parts {
             broker_epoch: self.membership.epoch,
         };
         let gate = Arc::clone(&self.listening.gate);
-        let served = self.listening.clients.set(ClientService { identity, services, gate });
+        let clients = ClientService { identity, services, gate, share_sessions: Arc::default() };
+        let served = self.listening.clients.set(clients);
         assert!(served.is_ok(), "the broker starts to serve clients once");
     }
 }

@@ -1,4 +1,4 @@
-//! Shows settings of topics and of this broker, and changes topics, defaults and throttles.
+//! Shows settings of topics, groups and this broker, and changes topics, groups, defaults and throttles.
 
 use thalweg_protocol::kafka::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResponse, AlterConfigsResult,
@@ -20,7 +20,7 @@ use crate::api::Failure;
 use crate::api::configs::alter_configs::{self, BrokerChange, Change, Results};
 use crate::api::configs::describe_configs::{Request, Response, Settings, SettingsOf};
 use crate::cluster::{ClusterSettings, SettingChange, TopicChange};
-use crate::config::{Defaults, TopicOverrides};
+use crate::config::{Defaults, GroupSettings, TopicOverrides};
 use crate::frontend::kafka::error::error_code;
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply, error_codes};
@@ -127,7 +127,7 @@ fn list(settings: Settings, keys: Option<&[String]>) -> Vec<DescribedConfig> {
     let mut configs = match settings {
         // The handler has chosen them.
         Settings::Topic(settings) => return settings.into_iter().map(settings::of_topic).collect(),
-        Settings::Group(config) => settings::of_group(&config),
+        Settings::Group(config, own) => settings::of_group(&config, own),
         Settings::Broker(broker) => settings::of_broker(broker),
     };
     if let Some(keys) = keys.filter(|keys| !keys.is_empty()) {
@@ -164,7 +164,7 @@ impl Translate for IncrementalAlterConfigsRequest {
     }
 }
 
-/// The change of the settings of a topic or a broker.
+/// The change of the settings of a topic, a broker or a group.
 fn change(
     owner: Owner,
     replaces_configs: bool,
@@ -184,12 +184,32 @@ fn change(
         BROKER => configs.collect::<Result<Vec<_>, _>>().and_then(|configs| {
             broker_change(broker(name)?, replaces_configs, configs).map(Change::Broker)
         }),
-        GROUP => Err(refuse(format!(
-            "group {name:?} cannot have settings of its own; change `groups` in the configuration files of the brokers"
-        ))),
+        GROUP => configs
+            .collect::<Result<Vec<_>, _>>()
+            .and_then(|it| group_change(name, replaces_configs, it)),
         _ => Err(refuse(format!("resource type {resource_type} of {name:?} has no settings here"))),
     };
     (owner, change)
+}
+
+fn group_change(
+    group: &str,
+    replaces_configs: bool,
+    configs: Vec<(String, SettingChange)>,
+) -> Result<Change, Failure> {
+    check_distinct(configs.iter().map(|(name, _)| name))?;
+    let value = |(name, change): (String, SettingChange)| match change {
+        SettingChange::Set { value } => Ok((name, Some(value))),
+        SettingChange::Reset => Ok((name, None)),
+        _ => Err(Failure::new(ErrorCode::InvalidConfig, format!("{name} is no list; set it"))),
+    };
+    let mut changes = configs.into_iter().map(value).collect::<Result<Vec<_>, _>>()?;
+    for name in GroupSettings::names().filter(|_| replaces_configs) {
+        if changes.iter().all(|(given, _)| given != name) {
+            changes.push((name.to_owned(), None));
+        }
+    }
+    Ok(Change::Group(group.to_owned(), changes))
 }
 
 /// Requests can change the throttles, and for all brokers together the defaults for topics.

@@ -15,6 +15,7 @@ const DYNAMIC_BROKER: i8 = 2;
 const DYNAMIC_DEFAULT: i8 = 3;
 const STATIC_BROKER: i8 = 4;
 const DEFAULT: i8 = 5;
+const GROUP: i8 = 8;
 
 const AUTO_CREATE: &str = "auto.create.topics.enable";
 
@@ -215,12 +216,20 @@ fn throttle(name: &str, sources: &[(i8, Configs)]) -> Option<DescribedConfig> {
     })
 }
 
-/// The settings of any group, which are those of this broker.
-pub(super) fn of_group(config: &BrokerConfig) -> Vec<DescribedConfig> {
+/// The settings of a group: the session timeout of consumers, which is that of this broker, and its `own` settings.
+pub(super) fn of_group(config: &BrokerConfig, own: Vec<DescribedSetting>) -> Vec<DescribedConfig> {
     let timeout = config.groups.consumer_session_timeout_ms;
     let is_default = timeout == BrokerConfig::default().groups.consumer_session_timeout_ms;
     let from = if is_default { SettingSource::Default } else { SettingSource::Broker };
-    vec![read_only("consumer.session.timeout.ms", ms(timeout), from, SettingType::Int)]
+    let own = own.into_iter().map(of_topic).map(|mut config| {
+        let synonyms = config.synonyms.iter_mut().map(|synonym| &mut synonym.source);
+        for source in synonyms.chain([&mut config.config_source]).filter(|it| **it == TOPIC) {
+            *source = GROUP;
+        }
+        config
+    });
+    let timeout = read_only("consumer.session.timeout.ms", ms(timeout), from, SettingType::Int);
+    std::iter::once(timeout).chain(own).collect()
 }
 
 fn read_only(

@@ -1,4 +1,4 @@
-//! Lists, describes and deletes groups of both kinds.
+//! Lists, describes and deletes groups of all kinds.
 
 use std::collections::HashSet;
 
@@ -47,7 +47,7 @@ impl Translate for DescribeGroupsRequest {
 }
 
 /// Each name once, so that a short request cannot demand a very large response.
-fn distinct(mut names: Vec<String>) -> Vec<String> {
+pub(in crate::frontend::kafka) fn distinct(mut names: Vec<String>) -> Vec<String> {
     let mut seen = HashSet::new();
     names.retain(|name| seen.insert(name.clone()));
     names
@@ -74,7 +74,10 @@ fn describe(
     let group = match group {
         // Clients describe the groups of the newer protocol with another request. Older tools do not know it, but may reset
         // the offsets of empty groups.
-        Ok(group) if group.kind == GroupKind::Consumer && group.state != GroupState::Empty => {
+        Ok(group)
+            if group.kind == GroupKind::Share
+                || group.kind == GroupKind::Consumer && group.state != GroupState::Empty =>
+        {
             return missing(not_classic());
         }
         // Only a group of the newer protocol is refused because of its topics.
@@ -109,7 +112,7 @@ fn classic_member(member: DescribedMember) -> DescribedGroupMember {
 }
 
 /// An address in the form that tools expect.
-fn java_address(host: &str) -> String {
+pub(in crate::frontend::kafka) fn java_address(host: &str) -> String {
     format!("/{host}")
 }
 
@@ -224,21 +227,21 @@ impl Translate for ListGroupsRequest {
 }
 
 fn listed(group: coordinator::ListedGroup) -> ListedGroup {
-    let is_consumer = is_consumer_group(group.kind, group.epoch);
-    let kind = if is_consumer { GroupKind::Consumer } else { GroupKind::Classic };
+    let is_classic = group.kind != GroupKind::Share && !is_consumer_group(group.kind, group.epoch);
+    let kind = if is_classic { GroupKind::Classic } else { group.kind };
     ListedGroup {
         group_id: group.group,
-        protocol_type: if is_consumer { "consumer".to_owned() } else { group.protocol_type },
+        protocol_type: if is_classic { group.protocol_type } else { kind.to_string() },
         group_state: state(kind, group.state).to_owned(),
         group_type: kind.to_string(),
     }
 }
 
 /// Kafka's name of a state.
-const fn state(kind: GroupKind, state: GroupState) -> &'static str {
+pub(in crate::frontend::kafka) const fn state(kind: GroupKind, state: GroupState) -> &'static str {
     match (kind, state) {
         (_, GroupState::Empty) => "Empty",
-        (_, GroupState::Stable) => "Stable",
+        (_, GroupState::Stable) | (GroupKind::Share, _) => "Stable",
         (GroupKind::Classic, GroupState::Assigning) => "PreparingRebalance",
         (GroupKind::Classic, GroupState::Reconciling) => "CompletingRebalance",
         (GroupKind::Consumer, GroupState::Assigning) => "Assigning",

@@ -85,7 +85,7 @@ impl Translate for ConsumerGroupHeartbeatRequest {
 }
 
 /// Omits names that no topic can have. Consumers may subscribe to them, as to other topics that do not exist.
-fn valid_names(mut names: Vec<String>) -> Vec<String> {
+pub(in crate::frontend::kafka) fn valid_names(mut names: Vec<String>) -> Vec<String> {
     names.retain(|name| TopicName::new(name).is_ok());
     names
 }
@@ -109,7 +109,7 @@ fn refused(
     Reply::new(vec![code], response)
 }
 
-fn assignment(target: Vec<AssignedTopic>) -> Assignment {
+pub(in crate::frontend::kafka) fn assignment(target: Vec<AssignedTopic>) -> Assignment {
     let topic =
         |AssignedTopic { topic, partitions, .. }| TopicPartitions { topic_id: topic, partitions };
     Assignment { topic_partitions: target.into_iter().map(topic).collect() }

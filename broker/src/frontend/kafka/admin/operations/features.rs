@@ -1,4 +1,5 @@
-//! Shows the metadata version as a feature of the cluster, and raises it. The protocol of transactions follows from it.
+//! Shows the metadata version as a feature of the cluster, and raises it. The features of transactions and share groups follow
+//! from it.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::kafka::ApiKey;
@@ -11,7 +12,7 @@ use thalweg_protocol::kafka::update_features::{
 
 use crate::api::cluster::upgrade_cluster::{Request, Upgrade};
 use crate::api::{Failure, View};
-use crate::cluster::{METADATA_VERSION, OPERATIONS_SINCE};
+use crate::cluster::{METADATA_VERSION, OPERATIONS_SINCE, QUEUES_SINCE};
 use crate::frontend::kafka::error::error_code;
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};
@@ -23,6 +24,10 @@ const TRANSACTIONS_FEATURE: &str = "transaction.version";
 
 /// At this level, the Java producer and franz-go follow KIP-890, which saves a request in each transaction.
 const TRANSACTIONS_LEVEL: i16 = 2;
+
+/// No client checks this feature, but `kafka-features` lists it. Its second level has dead letters.
+const SHARE_FEATURE: &str = "share.version";
+const SHARE_LEVEL: i16 = 2;
 
 /// The value of `upgrade_type` that raises a level.
 const UPGRADE: i8 = 1;
@@ -48,6 +53,9 @@ pub(in crate::frontend::kafka) fn with_features(
     add(FEATURE, level, METADATA_VERSION.cast_signed());
     if view.metadata_version() >= OPERATIONS_SINCE {
         add(TRANSACTIONS_FEATURE, TRANSACTIONS_LEVEL, TRANSACTIONS_LEVEL);
+    }
+    if view.metadata_version() >= QUEUES_SINCE {
+        add(SHARE_FEATURE, SHARE_LEVEL, SHARE_LEVEL);
     }
     response
 }

@@ -1,4 +1,4 @@
-//! Makes and answers calls about transactions. A call to this broker skips the network.
+//! Makes and answers the calls between shards and partitions. A call to this broker skips the network.
 
 use std::fmt::Debug;
 use std::future::ready;
@@ -7,21 +7,24 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, join_all, try_join_all};
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_groups::{Answer, Enlistment, Outcome, Request, TransactionRequest};
-use thalweg_protocol::{BrokerId, LeaderEpoch, PartitionIndex, ProducerId, TopicPartition};
+use thalweg_groups::{Answer, Enlistment, Outcome, Request, TransactionRequest, shard_of};
+use thalweg_protocol::{
+    BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, TopicPartition,
+};
 use tokio::time::timeout;
 
+use super::dead_letters::append_letters;
+use super::error::CoordinatorError;
 use super::messages::{Marked, ShardCall, ShardReply};
-use crate::cluster::OFFSETS_TOPIC;
-use crate::coordinator::error::CoordinatorError;
-use crate::coordinator::router::Router;
+use super::router::Router;
+use crate::cluster::{Image, OFFSETS_TOPIC};
 use crate::partition::{self, NoPeers};
 use crate::transport::PeerError;
 
 /// The time for the reply of another broker to arrive after that broker has stopped waiting.
 const REPLY_MAX: Duration = Duration::from_millis(500);
 
-/// Sends calls about transactions to other brokers.
+/// Sends calls to other brokers.
 pub trait CallShards: Debug + Send + Sync + 'static {
     /// A call may wait for another transaction, so it must delay neither other calls nor replication.
     fn call_shard(
@@ -46,9 +49,9 @@ impl CallShards for NoPeers {
 
 /// Both ends of the calls. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(in crate::coordinator) struct Calls {
-    pub(in crate::coordinator) router: Router,
-    pub(in crate::coordinator) peers: Arc<dyn CallShards>,
+pub(super) struct Calls {
+    pub(super) router: Router,
+    pub(super) peers: Arc<dyn CallShards>,
 }
 
 impl Calls {
@@ -65,8 +68,30 @@ impl Calls {
         Ok(self.peers.call_shard(broker, call, within + REPLY_MAX).await?)
     }
 
+    /// Calls the leader of the shard of a group or a transactional id. Ends with `None` when the metadata names another
+    /// leader, because a dead broker never answers.
+    pub(super) async fn call_shard_of(
+        &self,
+        key: &str,
+        call: ShardCall,
+        within: Duration,
+    ) -> Option<Result<ShardReply, CoordinatorError>> {
+        let leader = match self.router.leader_of(key, within).await {
+            Ok((shard, BrokerId::NONE)) => return Some(Err(CoordinatorError::NoLeader { shard })),
+            Ok((_, leader)) => leader,
+            Err(error) => return Some(Err(error)),
+        };
+        let mut images = self.router.options().metadata.subscribe();
+        let replaced = async { images.wait_for(|it| coordinator(it, key) != leader).await.is_ok() };
+        tokio::select! {
+            biased;
+            reply = self.call(leader, call, within) => Some(reply),
+            true = replaced => None,
+        }
+    }
+
     /// Answers another broker, which waits for `timeout`.
-    pub(in crate::coordinator) async fn answer_peer(
+    pub(super) async fn answer_peer(
         &self,
         call: ShardCall,
         timeout: Duration,
@@ -95,6 +120,25 @@ impl Calls {
             }
             ShardCall::CheckOrphans { shards, suspects } => {
                 self.known(&shards, &suspects, within).await.map(ShardReply::Known)
+            }
+            ShardCall::Queue { call } => match self.router.ask(Request::Queue(call), within).await?
+            {
+                Answer::Queue(reply) => Ok(ShardReply::Queue(reply)),
+                _ => Err(CoordinatorError::OtherAnswer),
+            },
+            ShardCall::AppendLetters { target, letters } => {
+                let commit = append_letters(self.router.options(), target, &letters)?;
+                if is_committed(commit, within).await {
+                    return Ok(ShardReply::Appended);
+                }
+                let message = "the dead letters were not committed in time".to_owned();
+                Err(CoordinatorError::Refused { code: ErrorCode::OutcomeUnknown, message })
+            }
+            ShardCall::Topics { group } => {
+                match self.router.ask(Request::Topics(group), within).await? {
+                    Answer::Topics(topics) => Ok(ShardReply::Topics(topics)),
+                    _ => Err(CoordinatorError::OtherAnswer),
+                }
             }
         }
     }
@@ -167,6 +211,12 @@ impl Calls {
     }
 }
 
+fn coordinator(image: &Image, key: &str) -> BrokerId {
+    let topic = image.topic_named(OFFSETS_TOPIC);
+    let shard = topic.and_then(|topic| topic.partition(shard_of(key, topic.partitions.len())));
+    shard.map_or(BrokerId::NONE, |entry| entry.leader)
+}
+
 /// Combines answers about the same `count` suspects.
 pub(super) fn known_to_any(
     answers: &[Vec<bool>],
@@ -178,7 +228,7 @@ pub(super) fn known_to_any(
     Ok((0..count).map(|index| answers.iter().any(|it| it.get(index) == Some(&true))).collect())
 }
 
-/// Waits for the commit of a marker. Without a `commit`, the marker is committed already.
+/// Waits for the commit of a batch. Without a `commit`, the batch is committed already.
 pub(super) async fn is_committed(commit: Option<partition::Commit>, within: Duration) -> bool {
     let Some(commit) = commit else { return true };
     matches!(timeout(within, commit).await, Ok(Ok(partition::Outcome::Committed)))

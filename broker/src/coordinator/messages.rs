@@ -1,13 +1,14 @@
-//! The calls between brokers about transactions, and their encoding, which `docs/native-protocol.md` specifies.
+//! The calls between shards and partitions, and their encoding, which `docs/native-protocol.md` specifies.
 
 use bytes::Bytes;
-use thalweg_groups::Outcome;
+use thalweg_groups::{Outcome, QueueCall, QueueReply};
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::Wire;
 use thalweg_protocol::{
-    LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, ProducerPair, TopicPartition,
+    LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, ProducerPair, TopicId, TopicPartition,
     TransactionNumber, encode_enum, encode_struct,
 };
+use thalweg_queues::Letters;
 
 const WHAT: &str = "shard_call";
 
@@ -26,6 +27,12 @@ pub enum ShardCall {
     },
     /// Asks these shards whether they know a transaction of each producer with its participant.
     CheckOrphans { shards: Vec<PartitionIndex>, suspects: Vec<(ProducerId, TopicPartition)> },
+    /// Opens and saves share partitions in the shard of their queue.
+    Queue { call: QueueCall },
+    /// Appends dead letters to a partition, and waits for their commit.
+    AppendLetters { target: TopicPartition, letters: Letters },
+    /// Asks the shard of a group for its topics.
+    Topics { group: String },
 }
 
 /// The reply to the call in the same position of [`ShardCall`].
@@ -36,6 +43,9 @@ pub enum ShardReply {
     Marked(Vec<Marked>),
     /// For each suspect, whether any of the shards knows it.
     Known(Vec<bool>),
+    Queue(QueueReply),
+    Appended,
+    Topics(Vec<TopicId>),
 }
 
 /// A participant that has committed a marker, with what it then knows about the producer.
@@ -51,11 +61,21 @@ encode_enum! {
         1 => Permit { id, pair, enlists, participants },
         2 => WriteMarkers { shard, shard_epoch, outcome, participants },
         3 => CheckOrphans { shards, suspects },
+        4 => Queue { call },
+        5 => AppendLetters { target, letters },
+        6 => Topics { group },
     }
 }
 
 encode_enum! {
-    Wire: ShardReply as u8 { 1 => Permit(number), 2 => Marked(participants), 3 => Known(suspects) }
+    Wire: ShardReply as u8 {
+        1 => Permit(number),
+        2 => Marked(participants),
+        3 => Known(suspects),
+        4 => Queue(reply),
+        5 => Appended,
+        6 => Topics(topics),
+    }
 }
 
 encode_struct! {
@@ -100,8 +120,10 @@ fn decode_body<T: Wire>(body: Bytes) -> Result<T, DecodeError> {
 mod tests {
     use std::fmt::Debug;
 
-    use thalweg_protocol::TopicId;
+    use thalweg_groups::{Basis, ShareStep, StepOutcome};
+    use thalweg_protocol::Offset;
     use thalweg_protocol::batch::control::Marker;
+    use thalweg_queues::Letter;
 
     use super::*;
 
@@ -147,6 +169,39 @@ mod tests {
             ShardCall::CheckOrphans { shards: vec![shard], suspects: vec![(PAIR.id, partition())] },
             "03 00000001 00000004 00000001 0000000000000007 P",
         );
+    }
+
+    #[test]
+    fn calls_of_queues_keep_their_bytes() {
+        let check_call = |call, hex| check(&call, ShardCall::encode, ShardCall::decode, hex);
+        let (group, at) = (|| "g".to_owned(), partition());
+        let open = ShareStep::Open { leader_epoch: LeaderEpoch::new(5) };
+        let steps = vec![(at, open), (at, ShareStep::Compare { basis: Basis::Save { id: 6 } })];
+        check_call(
+            ShardCall::Queue { call: QueueCall { group: group(), steps } },
+            "04 0001 67 00000002 P 00 00000005 P 01 00 0000000000000006",
+        );
+        let letter = Letter { offset: Offset::new(8), attempts: 2, message: group(), record: None };
+        let letters = Letters {
+            group: group(),
+            topic: group(),
+            partition: at.partition,
+            letters: vec![letter],
+        };
+        check_call(
+            ShardCall::AppendLetters { target: at, letters },
+            "05 P 0001 67 0001 67 00000003 00000001 0000000000000008 0002 0001 67 00",
+        );
+        check_call(ShardCall::Topics { group: group() }, "06 0001 67");
+
+        let check_reply = |reply, hex| check(&reply, ShardReply::encode, ShardReply::decode, hex);
+        let outcomes = vec![StepOutcome::Confirmed, StepOutcome::Refused, StepOutcome::Postponed];
+        check_reply(
+            ShardReply::Queue(QueueReply { outcomes, is_full: true }),
+            "04 00000003 01 02 03 01",
+        );
+        check_reply(ShardReply::Appended, "05");
+        check_reply(ShardReply::Topics(Vec::new()), "06 00000000");
     }
 
     #[test]

@@ -1,0 +1,109 @@
+//! Lists and changes the settings of a group.
+
+use std::time::Duration;
+
+use thalweg_protocol::native::{GroupSettingValue, GroupSettingsRequest, GroupSettingsResponse};
+
+use crate::api::audit::{AuditedChanges, Effect, Intent};
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Resource, Services, Started, Verdict,
+};
+use crate::cluster::request::ChangeGroupConfigs;
+use crate::config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings, SettingSource};
+
+impl Call for GroupSettingsRequest {
+    type Response = GroupSettingsResponse;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        let reads = self.changes.is_empty();
+        let operation = if reads { Operation::DescribeConfigs } else { Operation::AlterConfigs };
+        guard.whole(operation, Resource::Group(&self.group))
+    }
+
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        Started::pending(async move {
+            if !self.changes.is_empty() {
+                let changes = self.changes.into_iter().map(|it| (it.key, it.value)).collect();
+                let change =
+                    ChangeGroupConfigs { group: self.group.clone(), changes, validate_only: false };
+                change_group(&services, &context, change, context.timeout).await?;
+            }
+            let described =
+                GroupSettings::describe(services.metadata.image().group_configs().of(&self.group));
+            let settings = described.into_iter().map(|setting| GroupSettingValue {
+                key: setting.key.to_owned(),
+                value: setting.value,
+                is_default: setting.source == SettingSource::Default,
+                doc: setting.doc.to_owned(),
+            });
+            Ok(GroupSettingsResponse { settings: settings.collect() })
+        })
+    }
+}
+
+/// Has the controller store the change, and audits it with the old values.
+pub(super) async fn change_group(
+    services: &Services,
+    context: &Context,
+    change: ChangeGroupConfigs,
+    timeout: Duration,
+) -> Result<(), Failure> {
+    check_dead_letters(services, context, &change, timeout).await?;
+    let (before, group, changes) =
+        (services.metadata.image(), change.group.clone(), change.changes.clone());
+    let intents = changes.iter().map(|(name, value)| {
+        let detail = format!("set {name} to {}", shown(value.as_ref()));
+        Intent::new(Operation::AlterConfigs, Resource::Group(&group), detail)
+    });
+    let mut audited = AuditedChanges::begin(context, change.validate_only, intents);
+    audited.check(services.metadata.execute(change, timeout).await)?;
+    let after = services.metadata.image();
+    audited.conclude(changes.iter().map(|(name, _)| {
+        let [old, new] = [&before, &after].map(|image| image.group_configs().of(&group).get(name));
+        let changed =
+            (old != new).then(|| format!("set {name} to {} (was {})", shown(new), shown(old)));
+        Effect::StoredAs(Vec::from_iter(changed))
+    }));
+    Ok(())
+}
+
+/// Dead letters disclose the records of a queue, and the brokers write them without a user. So naming their topic, or switching
+/// on copies, needs the rights to write that topic and to read the topics of the queue.
+async fn check_dead_letters(
+    services: &Services,
+    context: &Context,
+    change: &ChangeGroupConfigs,
+    timeout: Duration,
+) -> Result<(), Failure> {
+    let Some(view) = Guard::new(services, context).view_to_check(Operation::Read) else {
+        return Ok(());
+    };
+    let mut stored = services.metadata.image().group_configs().of(&change.group).clone();
+    let mut discloses = false;
+    for (name, value) in &change.changes {
+        // The controller refuses an invalid change.
+        let Ok(value) = GroupSettings::check(name, value.as_deref()) else { continue };
+        discloses |= name == DEAD_LETTER_TOPIC
+            || name == DEAD_LETTER_COPY && value.as_deref() == Some("true");
+        stored.remove(name);
+        stored.extend(value.map(|value| (name.clone(), value)));
+    }
+    if !discloses {
+        return Ok(());
+    }
+    let settings = GroupSettings::of(&stored);
+    if let Some(topic) = &settings.dead_letter_topic {
+        view.require(Operation::Write, Resource::Topic(topic.as_str()))?;
+    } else if !settings.copies_dead_records {
+        return Ok(());
+    }
+    let topics = services.groups.topics_of(&change.group, timeout).await?;
+    let image = services.metadata.image();
+    // The offsets of a deleted topic stay for a minute.
+    let mut existing = topics.into_iter().filter(|id| !image.was_deleted(*id));
+    existing.try_for_each(|id| view.require_by_id(Operation::Read, id))
+}
+
+fn shown(value: Option<&String>) -> String {
+    value.map_or_else(|| "the default".to_owned(), |value| format!("{value:?}"))
+}

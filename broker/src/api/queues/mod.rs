@@ -1,0 +1,7 @@
+//! Requests about queues. Their members, lists and descriptions are those of `groups`, and their settings those of `configs`.
+
+mod offsets;
+mod receive;
+
+pub(crate) use offsets::{DeleteQueueOffsets, StartQueue};
+pub(crate) use receive::{Receive, Received};

@@ -1,0 +1,91 @@
+//! Creates queues, and resets and deletes their start offsets.
+
+use thalweg_protocol::ErrorCode;
+
+use crate::api::audit::{AuditedChanges, Effect, Intent};
+use crate::api::groups::{EachPartition, ask, audit_offsets, done, refused};
+use crate::api::{
+    Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, begin_checked,
+};
+use crate::coordinator::{
+    Answer, Commit, DeleteOffsets, GroupError, GroupKind, QueueStart, Request,
+};
+
+/// Sets start offsets, by a commit without a member.
+#[derive(Debug)]
+pub(crate) struct StartQueue(pub(crate) Commit, pub(crate) QueueStart);
+
+/// Like [`DeleteOffsets`], but only in a queue without members, as Kafka has it.
+#[derive(Debug)]
+pub(crate) struct DeleteQueueOffsets(pub(crate) DeleteOffsets);
+
+impl Call for StartQueue {
+    type Response = EachPartition<()>;
+
+    /// A forbidden topic refuses the whole request, which would otherwise still create the queue.
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.require(Operation::Read, Resource::Group(&self.0.group))?;
+        if let Some(view) = guard.view_to_check(Operation::Read) {
+            for topic in self.0.items.chunk_by(|a, b| a.partition.topic == b.partition.topic) {
+                view.require_by_id(Operation::Read, topic[0].partition.topic)?;
+            }
+        }
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        let Self(commit, start) = self;
+        let begin = |commit| ask(&services, Request::StartQueue(commit, start), &context, done);
+        if !context.rights.audits_changes() {
+            return begin(commit);
+        }
+        let group = commit.group.clone();
+        if start != QueueStart::Create {
+            let offsets = commit.items.iter().map(|item| (item.partition, item.offset)).collect();
+            return audit_offsets(&services, &context, Operation::Read, group, offsets, || {
+                begin(commit)
+            });
+        }
+        let intent = Intent::new(
+            Operation::Read,
+            Resource::Group(&group),
+            "make the group a queue".to_owned(),
+        );
+        let (mut audited, started) = (AuditedChanges::frequent(&context, intent), begin(commit));
+        Started::pending(async move {
+            let results = audited.check(started.response().await)?;
+            let is_made = results.is_empty() || results.iter().any(|(_, result)| result.is_ok());
+            audited.conclude([if is_made { Effect::Stored } else { Effect::Nothing }]);
+            Ok(results)
+        })
+    }
+}
+
+impl Call for DeleteQueueOffsets {
+    type Response = EachPartition<()>;
+
+    /// The deletion becomes a request of its own, whose rule checks the topics.
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.whole(Operation::Delete, Resource::Group(&self.0.group))
+    }
+
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        let group = self.0.group.clone();
+        let described = services.groups.ask(Request::Describe(group.clone()), context.timeout);
+        Started::pending(async move {
+            match described.await {
+                Ok(Answer::Described(it)) if it.kind != GroupKind::Share => {
+                    Err(GroupError::NotQueue { group }.into())
+                }
+                Ok(Answer::Described(it)) if !it.members.is_empty() => {
+                    let message = format!("queue {group:?} has members; stop them first");
+                    Err(Failure::new(ErrorCode::GroupNotEmpty, message))
+                }
+                Ok(Answer::Described(_)) => {
+                    begin_checked(self.0, services, context).response().await
+                }
+                other => Err(refused(other)),
+            }
+        })
+    }
+}

@@ -1,0 +1,144 @@
+//! Acknowledges and acquires records of a queue, at the leader of their partitions.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use thalweg_protocol::{ErrorCode, TopicPartition};
+use thalweg_queues::{Delivery, QueueError, Request, Response};
+
+use crate::api::groups::EachPartition;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Hint, Operation, Resource, Services, Started, Verdict,
+    Wait,
+};
+
+/// The time for saves after the wait for records. A client learns in time that its acknowledgements are unconfirmed.
+const SAVE_MAX: Duration = Duration::from_secs(10);
+
+#[derive(Debug)]
+pub(crate) struct Receive {
+    pub(crate) group: String,
+    /// The handler sets its timeout.
+    pub(crate) request: Request,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Received {
+    /// The results of the acknowledgements, in their order.
+    pub(crate) acknowledged: EachPartition<()>,
+    /// The partitions with records or an error.
+    pub(crate) partitions: EachPartition<Delivery>,
+    /// The remaining time of the acquired and the renewed locks.
+    pub(crate) lock: Duration,
+    pub(crate) is_ready: bool,
+}
+
+impl Call for Receive {
+    type Response = Received;
+    const WAIT: Wait<Self> = Wait::ForRecords;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Received> {
+        guard.require(Operation::Read, Resource::Group(&self.group))?;
+        let acknowledgements = &mut self.request.acknowledgements;
+        let permit = guard.partitions(
+            Operation::Read,
+            acknowledgements,
+            |it| it.0,
+            |it: &mut Received| &mut it.acknowledged,
+        );
+        let (Some(fetch), Some(view)) =
+            (&mut self.request.fetch, guard.view_to_check(Operation::Read))
+        else {
+            return Ok(permit);
+        };
+        let mut denied = Vec::new();
+        for topic in fetch.partitions.chunk_by(|a, b| a.topic == b.topic) {
+            if let Err(failure) = view.require_by_id(Operation::Read, topic[0].topic) {
+                denied.extend(topic.iter().map(|at| (*at, Err(failure.clone()))));
+            }
+        }
+        if denied.is_empty() {
+            return Ok(permit);
+        }
+        let topics: BTreeSet<_> = denied.iter().map(|(at, _)| at.topic).collect();
+        fetch.partitions.retain(|at| !topics.contains(&at.topic));
+        // Like any other failure of a partition, a refusal ends the wait.
+        fetch.wait = Duration::ZERO;
+        Ok(permit.amended(|received| received.partitions.extend(denied)))
+    }
+
+    fn begin(self, Checked { services, mut context, .. }: Checked<Self>) -> Started<Received> {
+        let Self { group, mut request } = self;
+        if let Err(error) = services.groups.check_queue(&group) {
+            return Started::Ready(Err(error.into()));
+        }
+        limit(&mut request, &services, &context);
+        let acknowledged: Vec<_> = request.acknowledgements.iter().map(|(at, _)| *at).collect();
+        let begun = match services.queues.begin(&group, request) {
+            Ok(begun) => begun,
+            Err(error) => return Started::Ready(Err(error.into())),
+        };
+        // Without a token, this never ends.
+        let early_end = context.early_end.take().unwrap_or_default();
+        Started::pending(async move {
+            let early_end = async {
+                tokio::select! {
+                    () = early_end.cancelled() => {}
+                    () = services.stop.cancelled() => {}
+                }
+            };
+            let response = begun.response(early_end).await?;
+            Ok(received(response, acknowledged, &services, &context))
+        })
+    }
+}
+
+/// Applies the client's quota, and the broker's limits on size and time.
+fn limit(request: &mut Request, services: &Services, context: &Context) {
+    let within = context.timeout - context.timeout / 10;
+    let bytes_max =
+        usize::try_from(services.config.limits.fetch_bytes_max.bytes()).unwrap_or(usize::MAX);
+    let bytes_max = bytes_max.min(context.fetch_allowance.unwrap_or(usize::MAX));
+    request.fetch.take_if(|fetch| fetch.records_max == 0 || bytes_max == 0);
+    let mut wait = Duration::ZERO;
+    if let Some(fetch) = &mut request.fetch {
+        wait = fetch.wait.min(within);
+        (fetch.bytes_max, fetch.wait) = (fetch.bytes_max.min(bytes_max), wait);
+    }
+    request.timeout = within.min(wait + SAVE_MAX);
+}
+
+/// Checks the rights again, because records may have arrived after a revocation. Their locks then expire.
+fn received(
+    response: Response,
+    acknowledged: Vec<TopicPartition>,
+    services: &Services,
+    context: &Context,
+) -> Received {
+    let view = context.rights.is_restricted().then(|| Guard::new(services, context).view());
+    let permitted = |(at, delivery): (TopicPartition, Result<Delivery, QueueError>)| {
+        let checked =
+            view.as_ref().map_or(Ok(()), |it| it.require_by_id(Operation::Read, at.topic));
+        (at, checked.and(delivery.map_err(|error| failure(&error, at, services))))
+    };
+    let results = acknowledged.into_iter().zip(response.acknowledged);
+    Received {
+        acknowledged: results
+            .map(|(at, it)| (at, it.map_err(|error| failure(&error, at, services))))
+            .collect(),
+        partitions: response.partitions.into_iter().map(permitted).collect(),
+        lock: response.lock,
+        is_ready: response.is_ready,
+    }
+}
+
+fn failure(error: &QueueError, at: TopicPartition, services: &Services) -> Failure {
+    let failure = Failure::new(error.code(), error.to_string());
+    if failure.code != ErrorCode::NotLeader {
+        return failure;
+    }
+    let image = services.metadata.image();
+    let entry = image.partition(at).filter(|entry| entry.leader != services.table.me());
+    failure
+        .with(entry.map_or(Hint::Nothing, |entry| Hint::Leader(entry.leader, entry.leader_epoch)))
+}

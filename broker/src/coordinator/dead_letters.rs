@@ -1,0 +1,39 @@
+//! Appends the dead letters of a queue to a partition that is led here.
+
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::{ErrorCode, LeaderEpoch, TopicPartition};
+use thalweg_queues::Letters;
+use thalweg_storage::CheckedBatch;
+
+use super::error::CoordinatorError;
+use super::shard_options::ShardOptions;
+use crate::cluster::OFFSETS_TOPIC;
+use crate::partition::{Commit, PartitionError};
+
+/// Returns the future of the commit of all letters, unless they are committed already.
+pub(super) fn append_letters(
+    options: &ShardOptions,
+    target: TopicPartition,
+    letters: &Letters,
+) -> Result<Option<Commit>, CoordinatorError> {
+    let failed = |error: PartitionError| CoordinatorError::Refused {
+        code: error.code(),
+        message: error.to_string(),
+    };
+    let partition = options.table.get(target).map_err(failed)?;
+    let (settings, now) = (partition.settings(), options.clock.wall());
+    // Compaction would remove all letters of a key but the last.
+    if settings.keys_required || partition.topic().as_str() == OFFSETS_TOPIC {
+        let message = format!("{partition}: a compacted topic cannot take dead letters");
+        return Err(CoordinatorError::Refused { code: ErrorCode::InvalidConfig, message });
+    }
+    // All letters get one epoch, so that the commit of the last letter includes the others.
+    let entry = options.metadata.image().partition(target).map(|entry| entry.leader_epoch);
+    let (epoch, mut commit) = (entry.unwrap_or(LeaderEpoch::FIRST), None);
+    for bytes in letters.batches(now, settings.batch_bytes_max) {
+        let header = BatchHeader::decode(&bytes).expect("the batch was just built");
+        let accepted = partition.append(&CheckedBatch::new(header, bytes), epoch, true, now);
+        commit = accepted.map_err(failed)?.commit.or(commit);
+    }
+    Ok(commit)
+}

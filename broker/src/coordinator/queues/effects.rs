@@ -1,0 +1,133 @@
+//! Executes the effects of queues: reads, calls to the shard, and dead letters.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_groups::{QueueCall, QueueReply};
+use thalweg_protocol::batch::UNCOMPRESSED_BYTES_MAX;
+use thalweg_protocol::native::ApiError;
+use thalweg_protocol::{
+    BrokerId, ErrorCode, Isolation, Offset, TimestampMs, TopicName, TopicPartition,
+};
+use thalweg_queues::{Chunk, Letter, Letters, Read, ShareId};
+use tokio::sync::Semaphore;
+
+use super::logs::{api_error, read_request};
+use crate::base::ReadPool;
+use crate::coordinator::calls::Calls;
+use crate::coordinator::error::CoordinatorError;
+use crate::coordinator::messages::{ShardCall, ShardReply};
+use crate::coordinator::shard_options::ShardOptions;
+use crate::partition::{OffsetQuery, ReadFrom};
+
+/// The time for one attempt of a call.
+const CALL_MAX: Duration = Duration::from_secs(5);
+
+/// The size up to which any thread of the pool decompresses a batch. Larger batches take turns.
+const SMALL_BYTES_MAX: usize = 2 * 1024 * 1024;
+
+#[derive(Debug)]
+pub(super) struct Executor {
+    calls: Calls,
+    reads: ReadPool,
+    large_batch: Semaphore,
+}
+
+impl Executor {
+    pub(super) const fn new(calls: Calls, reads: ReadPool) -> Self {
+        Self { calls, reads, large_batch: Semaphore::const_new(1) }
+    }
+
+    pub(super) fn options(&self) -> &ShardOptions {
+        self.calls.router.options()
+    }
+
+    pub(super) async fn call(&self, call: QueueCall) -> Result<QueueReply, ApiError> {
+        let group = call.group.clone();
+        match self.calls.call_shard_of(&group, ShardCall::Queue { call }, CALL_MAX).await {
+            Some(Ok(ShardReply::Queue(reply))) => Ok(reply),
+            Some(other) => Err(refusal(other)),
+            None => Err(ApiError::new(ErrorCode::NotCoordinator, "the shard has another leader")),
+        }
+    }
+
+    pub(super) async fn read(&self, id: ShareId, read: Read) -> Result<Chunk, ApiError> {
+        let (table, from) = (Arc::clone(&self.options().table), read.from);
+        let request = read_request(id.leader_epoch, read.isolation, from, read.bytes_max);
+        let read = move || {
+            let fetched = table.ask(id.at, |partition| partition.fetch(&request));
+            let mut fetched = fetched.map_err(|error| api_error(&error))?;
+            let aborted = std::mem::take(&mut fetched.aborted);
+            // The records lie in a map, which only the kernel may touch.
+            let copied = fetched.into_records().to_bytes();
+            let batches = copied.map_err(|error| ApiError::new(error.code(), error.to_string()))?;
+            let small = Chunk::decode(from, batches.clone(), &aborted, SMALL_BYTES_MAX);
+            Ok::<_, ApiError>(small.map_err(|_| (batches, aborted)))
+        };
+        let (batches, aborted) = match self.reads.run(read).await? {
+            Ok(chunk) => return Ok(chunk),
+            Err(undecoded) => undecoded,
+        };
+        let _turn = self.large_batch.acquire().await;
+        let decode = move || Chunk::decode(from, batches, &aborted, UNCOMPRESSED_BYTES_MAX);
+        self.reads.run(decode).await.map_err(|error| {
+            let message = format!("partition {}: the batch at offset {from}: {error}", id.at);
+            ApiError::new(ErrorCode::Corrupt, message)
+        })
+    }
+
+    /// The offset of the first record with this time or a later one.
+    pub(super) async fn find(
+        &self,
+        id: ShareId,
+        time: TimestampMs,
+    ) -> Result<Option<Offset>, ApiError> {
+        let table = Arc::clone(&self.options().table);
+        let find = move || {
+            let (query, isolation) = (OffsetQuery::AtOrAfter(time), Isolation::ReadUncommitted);
+            table.ask(id.at, |it| {
+                it.find_offset(query, ReadFrom::Leader, isolation, id.leader_epoch)
+            })
+        };
+        let found = self.reads.run(find).await.map_err(|error| api_error(&error))?;
+        Ok(Some(found.offset).filter(|offset| *offset != Offset::NONE))
+    }
+
+    /// Appends letters to the partition whose number is that of their source, modulo the number of partitions.
+    pub(super) async fn append_letters(
+        &self,
+        group: String,
+        source: TopicPartition,
+        topic: &TopicName,
+        letters: Vec<Letter>,
+    ) -> Result<(), ApiError> {
+        let image = self.calls.router.image();
+        let invalid =
+            |what| ApiError::new(ErrorCode::InvalidConfig, format!("topic {topic} {what}"));
+        let target = image
+            .topic_named(topic.as_str())
+            .ok_or_else(|| invalid("does not exist; create it"))?;
+        if target.id == source.topic {
+            return Err(invalid("is the topic of the records themselves; name another topic"));
+        }
+        let number = usize::try_from(source.partition.get()).unwrap_or(0);
+        let entry = target.partitions.get(number % target.partitions.len().max(1));
+        let entry = entry
+            .filter(|it| it.leader != BrokerId::NONE)
+            .ok_or_else(|| invalid("has no leader"))?;
+        let topic = image.topic(source.topic).map(|it| it.name.to_string()).unwrap_or_default();
+        let call = ShardCall::AppendLetters {
+            target: TopicPartition::new(target.id, entry.index),
+            letters: Letters { group, topic, partition: source.partition, letters },
+        };
+        match self.calls.call(entry.leader, call, CALL_MAX).await {
+            Ok(ShardReply::Appended) => Ok(()),
+            other => Err(refusal(other)),
+        }
+    }
+}
+
+fn refusal(reply: Result<ShardReply, CoordinatorError>) -> ApiError {
+    let error = reply.err().unwrap_or(CoordinatorError::OtherAnswer);
+    ApiError::new(error.code(), error.to_string())
+}

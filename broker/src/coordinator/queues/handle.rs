@@ -1,0 +1,108 @@
+//! The interface of queues for the rest of the broker.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::ErrorCode;
+use thalweg_protocol::native::ApiError;
+use thalweg_queues::{Member, Request, RequestId, Response};
+use tokio::sync::{mpsc, oneshot};
+
+use super::effects::Executor;
+use super::worker::{Message, Worker, Workers};
+use crate::base::ReadPool;
+use crate::config::BrokerConfig;
+use crate::coordinator::calls::Calls;
+
+/// The messages that wait for the task of one queue. Further requests are refused.
+const MESSAGES_MAX: usize = 16_384;
+
+/// Cheap to clone; clones share their state.
+#[derive(Clone, Debug)]
+pub(crate) struct Queues {
+    workers: Arc<Workers>,
+    requests: Arc<AtomicU64>,
+}
+
+/// A request whose response is awaited. Dropping it returns the records that the request has acquired.
+#[derive(Debug)]
+pub(crate) struct Begun {
+    id: RequestId,
+    /// `None` once the response has arrived.
+    worker: Option<mpsc::Sender<Message>>,
+    response: oneshot::Receiver<Result<Response, ApiError>>,
+}
+
+impl Queues {
+    pub(in crate::coordinator) fn new(
+        calls: Calls,
+        reads: ReadPool,
+        config: &BrokerConfig,
+    ) -> Self {
+        let workers = Workers::new(Executor::new(calls, reads), config);
+        Self { workers: Arc::new(workers), requests: Arc::default() }
+    }
+
+    /// Passes a request to the task of its queue at once, so that the requests of a connection keep their order.
+    pub(crate) fn begin(&self, group: &str, request: Request) -> Result<Begun, ApiError> {
+        let id = RequestId(self.requests.fetch_add(1, Ordering::Relaxed));
+        let (reply, response) = oneshot::channel();
+        // A task ends only under this lock, and only without messages.
+        let mut running = self.workers.running.locked();
+        let worker =
+            running.get(group).filter(|it| !it.is_closed()).cloned().unwrap_or_else(|| {
+                let (worker, messages) = mpsc::channel(MESSAGES_MAX);
+                Worker::spawn(Arc::clone(&self.workers), group.to_owned(), messages);
+                running.insert(group.to_owned(), worker.clone());
+                worker
+            });
+        if worker.try_send(Message::Request(id, request, reply)).is_err() {
+            let message =
+                format!("queue {group:?}: {MESSAGES_MAX} requests are waiting; retry later");
+            return Err(ApiError::new(ErrorCode::Overloaded, message));
+        }
+        Ok(Begun { id, worker: Some(worker), response })
+    }
+
+    /// The connection of a member's session has ended. If the queue is overloaded, the locks expire instead.
+    pub(crate) fn lose_session(&self, group: &str, member: Member) {
+        if let Some(worker) = self.workers.running.locked().get(group) {
+            drop(worker.try_send(Message::LoseSession(member)));
+        }
+    }
+}
+
+impl Begun {
+    /// Waits for the response. When `early_end` completes, the request no longer waits for records.
+    pub(crate) async fn response(
+        mut self,
+        early_end: impl Future<Output = ()>,
+    ) -> Result<Response, ApiError> {
+        let response = tokio::select! {
+            biased;
+            response = &mut self.response => response,
+            () = early_end => {
+                self.tell(Message::EndWait(self.id));
+                (&mut self.response).await
+            }
+        };
+        self.worker = None;
+        let restarted =
+            || ApiError::new(ErrorCode::OutcomeUnknown, "the queue was restarted; retry");
+        response.unwrap_or_else(|_| Err(restarted()))
+    }
+
+    /// If the message is lost, the request ends at its deadline.
+    fn tell(&self, message: Message) {
+        if let Some(worker) = &self.worker {
+            drop(worker.try_send(message));
+        }
+    }
+}
+
+impl Drop for Begun {
+    fn drop(&mut self) {
+        self.tell(Message::Abandon(self.id));
+    }
+}

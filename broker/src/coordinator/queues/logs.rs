@@ -1,0 +1,77 @@
+//! Shows a queue the logs that this broker leads.
+
+use std::sync::Arc;
+
+use thalweg_protocol::native::ApiError;
+use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, TopicPartition};
+use thalweg_queues::{LogFacts, Logs};
+
+use crate::cluster::Image;
+use crate::partition::{Partition, PartitionError, ReadFrom, ReadRequest, Table};
+
+pub(super) struct LedLogs<'a> {
+    pub(super) table: &'a Table,
+    pub(super) image: &'a Image,
+    pub(super) isolation: Isolation,
+}
+
+impl Logs for LedLogs<'_> {
+    fn facts(&self, at: TopicPartition) -> Result<LogFacts, ApiError> {
+        let leader_epoch =
+            self.image.partition(at).map_or(LeaderEpoch::FIRST, |it| it.leader_epoch);
+        let facts = |partition: &Arc<Partition>| {
+            // Read first: the high watermark only rises once it is known.
+            let knows_high_watermark = partition.knows_high_watermark();
+            let log_end = partition.reader().log_end();
+            let empty = partition.fetch(&read_request(leader_epoch, self.isolation, log_end, 0))?;
+            let (log_start, readable_end) = (empty.log_start, empty.readable_end());
+            Ok(LogFacts { leader_epoch, log_start, readable_end, knows_high_watermark, log_end })
+        };
+        let facts = self.table.ask(at, facts).map_err(|error| api_error(&error))?;
+        // A queue on its own shard would read its saves for ever.
+        if self.image.topic(at.topic).is_some_and(|topic| topic.internal) {
+            return Err(ApiError::new(
+                ErrorCode::NotAuthorized,
+                "a queue cannot read an internal topic",
+            ));
+        }
+        if self.table.doubts().contains(at) {
+            return Err(ApiError::new(
+                ErrorCode::NotLeader,
+                "another broker may lead the partition by now",
+            ));
+        }
+        Ok(facts)
+    }
+
+    fn epoch_end(&self, at: TopicPartition, epoch: LeaderEpoch) -> Option<Offset> {
+        Some(self.table.get(at).ok()?.reader().epoch_end(epoch)?.end)
+    }
+
+    fn epoch_at(&self, at: TopicPartition, offset: Offset) -> Option<LeaderEpoch> {
+        self.table.get(at).ok()?.reader().epoch_at(offset)
+    }
+}
+
+/// A request without bytes reads nothing, and so never waits for the disk.
+pub(super) const fn read_request(
+    leader_epoch: LeaderEpoch,
+    isolation: Isolation,
+    offset: Offset,
+    bytes_max: usize,
+) -> ReadRequest {
+    let (from, last_epoch) = (ReadFrom::Leader, LeaderEpoch::UNCHECKED);
+    ReadRequest {
+        from,
+        isolation,
+        leader_epoch,
+        last_epoch,
+        offset,
+        bytes_max,
+        at_least_one: bytes_max > 0,
+    }
+}
+
+pub(super) fn api_error(error: &PartitionError) -> ApiError {
+    ApiError::new(error.code(), error.to_string())
+}

@@ -1,0 +1,11 @@
+//! Runs the queues of the partitions that are led here: one task for each [`Queue`](thalweg_queues::Queue).
+//!
+//! Decides nothing about a record. A task executes the reads, the calls to the group's shard and the dead letters that its state
+//! machine asks for, and ends after a minute without fetches, locks and dead letters.
+
+mod effects;
+mod handle;
+mod logs;
+mod worker;
+
+pub(crate) use handle::Queues;

@@ -1,0 +1,296 @@
+//! The task of one queue: passes events to its state machine, and starts its effects.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::invariants::Violation;
+use thalweg_groups::QueueReply;
+use thalweg_protocol::native::ApiError;
+use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_queues::{
+    Chunk, Effect, Limits, Member, Queue, QueueContext, Request, RequestId, Response, ShareId,
+};
+use tokio::sync::{mpsc, oneshot};
+
+use super::effects::Executor;
+use super::logs::LedLogs;
+use crate::base::{ByteSize, Monotonic};
+use crate::cluster::MetadataIndex;
+use crate::config::{BrokerConfig, GroupSettings};
+use crate::partition::Reader;
+
+/// The most messages between two steps.
+const MESSAGES_AT_ONCE: usize = 1_024;
+
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
+
+type Reply = oneshot::Sender<Result<Response, ApiError>>;
+
+#[derive(Debug)]
+pub(super) enum Message {
+    Request(RequestId, Request, Reply),
+    EndWait(RequestId),
+    Abandon(RequestId),
+    LoseSession(Member),
+}
+
+/// The result of an effect.
+enum Done {
+    Call(Result<QueueReply, ApiError>),
+    Read(ShareId, Result<Chunk, ApiError>),
+    Find(ShareId, Result<Option<Offset>, ApiError>),
+    Letters(ShareId, Result<(), ApiError>),
+}
+
+/// The state that the tasks of all queues share.
+#[derive(Debug)]
+pub(super) struct Workers {
+    /// By the name of their queue.
+    pub(super) running: Mutex<HashMap<String, mpsc::Sender<Message>>>,
+    executor: Executor,
+    /// The number of share partitions, which have equal parts of the memory.
+    shares: AtomicUsize,
+    memory_bytes: usize,
+    letter_bytes_max: usize,
+}
+
+impl Workers {
+    pub(super) fn new(executor: Executor, config: &BrokerConfig) -> Self {
+        let bytes = |size: ByteSize| usize::try_from(size.bytes()).unwrap_or(usize::MAX);
+        Self {
+            running: Mutex::default(),
+            executor,
+            shares: AtomicUsize::new(0),
+            memory_bytes: config
+                .memory_limit
+                .map_or(usize::MAX, |it| bytes(it) / 8)
+                .min(Limits::MEMORY_BYTES),
+            letter_bytes_max: bytes(config.limits.frame_bytes_max) / 2,
+        }
+    }
+}
+
+pub(super) struct Worker {
+    workers: Arc<Workers>,
+    group: String,
+    queue: Queue,
+    /// The group's settings as of an index of the metadata.
+    settings: (Option<MetadataIndex>, Arc<GroupSettings>),
+    replies: HashMap<RequestId, Reply>,
+    effects: FuturesUnordered<BoxFuture<'static, Done>>,
+    /// The partitions of the queue, and the registration for changes of their logs.
+    watched: (Vec<TopicPartition>, Reader),
+    next_warning: Monotonic,
+}
+
+impl Worker {
+    pub(super) fn spawn(workers: Arc<Workers>, group: String, messages: mpsc::Receiver<Message>) {
+        let options = workers.executor.options();
+        let worker = Self {
+            workers: Arc::clone(&workers),
+            queue: Queue::new(group.clone(), uuid::Uuid::new_v4().as_u64_pair().1),
+            group,
+            settings: (None, Arc::default()),
+            replies: HashMap::new(),
+            effects: FuturesUnordered::new(),
+            watched: (Vec::new(), Reader::new(Vec::new())),
+            next_warning: Monotonic::ZERO,
+        };
+        options.tasks.spawn("queue", &options.data, worker.run(messages));
+    }
+
+    /// After a violation, the waiting requests fail, and the next request starts a task that opens the saved state.
+    async fn run(mut self, mut inbox: mpsc::Receiver<Message>) {
+        let (mut messages, mut done, mut pause) = (Vec::new(), Vec::new(), Duration::ZERO);
+        loop {
+            tokio::select! {
+                biased;
+                _ = inbox.recv_many(&mut messages, MESSAGES_AT_ONCE) => {}
+                Some(result) = self.effects.next() => done.push(result),
+                () = self.watched.1.changed() => {}
+                () = tokio::time::sleep(pause) => {}
+            }
+            while let Some(Some(result)) = self.effects.next().now_or_never() {
+                done.push(result);
+            }
+            match self.step(&mut messages, &mut done) {
+                Ok(Some(next)) => pause = next,
+                Ok(None) => {
+                    let mut running = self.workers.running.locked();
+                    if inbox.is_empty() {
+                        running.remove(&self.group);
+                        return;
+                    }
+                }
+                Err(violation) => {
+                    tracing::error!(
+                        queue = self.group,
+                        "a queue drops its state: {violation}; report this bug with the broker's log"
+                    );
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Returns the time until the next step; `None` if the queue is idle.
+    fn step(
+        &mut self,
+        messages: &mut Vec<Message>,
+        done: &mut Vec<Done>,
+    ) -> Result<Option<Duration>, Violation> {
+        let workers = Arc::clone(&self.workers);
+        let options = workers.executor.options();
+        let image = options.metadata.image();
+        if self.settings.0 != Some(image.index()) {
+            let settings = GroupSettings::of(image.group_configs().of(&self.group));
+            self.settings = (Some(image.index()), Arc::new(settings));
+        }
+        let (settings, shares) =
+            (Arc::clone(&self.settings.1), workers.shares.load(Ordering::Relaxed));
+        let context = QueueContext {
+            now: options.clock.now(),
+            wall: options.clock.wall(),
+            settings: &settings,
+            limits: Limits::of_each(shares, workers.memory_bytes, workers.letter_bytes_max),
+            logs: &LedLogs {
+                table: &options.table,
+                image: &image,
+                isolation: settings.isolation(),
+            },
+        };
+        done.drain(..).for_each(|result| self.complete(result, &context));
+        messages.drain(..).for_each(|message| self.take(message, &context));
+        for effect in self.queue.step(&context)? {
+            self.start(effect);
+        }
+        self.count(context.now);
+        // A log may have changed before the registration, so look again at once.
+        let pause = |next: Monotonic| next.since(context.now);
+        let next = self.queue.next_step(&context).map(pause);
+        Ok(if self.watch() { next.map(|_| Duration::ZERO) } else { next })
+    }
+
+    fn take(&mut self, message: Message, context: &QueueContext<'_>) {
+        match message {
+            Message::Request(id, request, reply) => {
+                self.replies.insert(id, reply);
+                self.queue.request(id, request, context);
+            }
+            Message::EndWait(id) => self.queue.end_wait(id),
+            Message::Abandon(id) => {
+                self.replies.remove(&id);
+                self.queue.abandon(id);
+            }
+            Message::LoseSession(member) => self.queue.lose_session(&member, context),
+        }
+    }
+
+    fn complete(&mut self, result: Done, context: &QueueContext<'_>) {
+        match result {
+            Done::Call(reply) => self.queue.on_reply(reply, context),
+            Done::Read(id, chunk) => self.queue.on_read(id, chunk, context),
+            Done::Find(id, found) => self.queue.on_found(id, found),
+            Done::Letters(id, written) => {
+                if let Err(error) = &written {
+                    self.workers.executor.options().metrics.queues.letter_failures.increment(1);
+                    if self.may_warn(context.now) {
+                        tracing::warn!(queue = self.group, %error, "cannot write dead letters; their records hold back their keys; retrying");
+                    }
+                }
+                self.queue.on_letters(id, written.is_ok(), context);
+            }
+        }
+    }
+
+    fn start(&mut self, effect: Effect) {
+        let workers = || Arc::clone(&self.workers);
+        self.effects.push(match effect {
+            Effect::Respond(id, response) => {
+                // Sending fails if the client has just gone. Its locks expire then.
+                return drop(self.replies.remove(&id).map(|reply| reply.send(response)));
+            }
+            Effect::Call(call) => {
+                let workers = workers();
+                Box::pin(async move { Done::Call(workers.executor.call(call).await) })
+            }
+            Effect::Read(id, read) => {
+                let workers = workers();
+                Box::pin(async move { Done::Read(id, workers.executor.read(id, read).await) })
+            }
+            Effect::Find(id, time) => {
+                let workers = workers();
+                Box::pin(async move { Done::Find(id, workers.executor.find(id, time).await) })
+            }
+            Effect::AppendLetters(id, topic, letters) => {
+                let (workers, group) = (workers(), self.group.clone());
+                Box::pin(async move {
+                    Done::Letters(
+                        id,
+                        workers.executor.append_letters(group, id.at, &topic, letters).await,
+                    )
+                })
+            }
+        });
+    }
+
+    /// Registers for changes of the logs of the queue's partitions. Returns whether these are others than before.
+    fn watch(&mut self) -> bool {
+        if self.queue.partitions().eq(self.watched.0.iter().copied()) {
+            return false;
+        }
+        let partitions: Vec<_> = self.queue.partitions().collect();
+        self.workers.shares.fetch_add(partitions.len(), Ordering::Relaxed);
+        self.workers.shares.fetch_sub(self.watched.0.len(), Ordering::Relaxed);
+        let table = &self.workers.executor.options().table;
+        let reader = Reader::new(partitions.iter().filter_map(|at| table.get(*at).ok()).collect());
+        self.watched = (partitions, reader);
+        true
+    }
+
+    fn count(&mut self, now: Monotonic) {
+        let tally = self.queue.take_tally();
+        if tally.lost > 0 && self.may_warn(now) {
+            tracing::warn!(
+                queue = self.group,
+                offsets = tally.lost,
+                "retention has deleted unfinished records of a queue"
+            );
+        }
+        let metrics = &self.workers.executor.options().metrics.queues;
+        let counts = [
+            (&metrics.accepted, tally.accepted),
+            (&metrics.released, tally.released),
+            (&metrics.rejected, tally.rejected),
+            (&metrics.expired, tally.expired),
+            (&metrics.returned, tally.returned),
+            (&metrics.dead, tally.dead),
+            (&metrics.lost, tally.lost),
+            (&metrics.rescanned_bytes, tally.rescanned_bytes),
+            (&metrics.paused_scans, tally.paused_scans),
+        ];
+        for (counter, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+            counter.increment(count);
+        }
+    }
+
+    fn may_warn(&mut self, now: Monotonic) -> bool {
+        let is_due = now >= self.next_warning;
+        if is_due {
+            self.next_warning = now.plus(WARNING_INTERVAL);
+        }
+        is_due
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        self.workers.shares.fetch_sub(self.watched.0.len(), Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,142 @@
+//! The sessions of share consumers: the partitions from which each member fetches, and the epoch of its next request.
+//!
+//! A broker has one table for all connections, because franz-go acknowledges on a second connection.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::TopicPartition;
+use thalweg_protocol::kafka::ErrorCode;
+use thalweg_queues::Member;
+
+pub(super) const OPENS: i32 = 0;
+pub(super) const CLOSES: i32 = -1;
+
+const SESSIONS_MAX: usize = 10_000;
+
+/// The most partitions in all sessions together.
+const PARTITIONS_MAX: usize = 2_000_000;
+
+/// The group and the member.
+pub(super) type SessionKey = (String, Member);
+
+#[derive(Debug, Default)]
+pub(crate) struct ShareSessions {
+    table: Mutex<Table>,
+    holders: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+struct Table {
+    sessions: HashMap<SessionKey, Session>,
+    partitions: usize,
+}
+
+#[derive(Debug)]
+struct Session {
+    holder: u64,
+    /// The epoch of the next request.
+    epoch: i32,
+    partitions: BTreeSet<TopicPartition>,
+}
+
+/// One connection's use of the table.
+#[derive(Debug)]
+pub(super) struct SessionHolder {
+    all: Arc<ShareSessions>,
+    number: u64,
+    has_opened: AtomicBool,
+}
+
+impl SessionHolder {
+    pub(super) fn new(all: Arc<ShareSessions>) -> Self {
+        let number = all.holders.fetch_add(1, Ordering::Relaxed);
+        Self { all, number, has_opened: AtomicBool::new(false) }
+    }
+
+    /// Opens, continues or closes a session, and returns its partitions. Opening replaces the member's session.
+    pub(super) fn advance(
+        &self,
+        key: SessionKey,
+        epoch: i32,
+        added: &[TopicPartition],
+        forgotten: &[TopicPartition],
+    ) -> Result<Vec<TopicPartition>, ErrorCode> {
+        let mut table = self.all.table.locked();
+        if epoch != OPENS {
+            let known = table.sessions.get(&key).ok_or(ErrorCode::SHARE_SESSION_NOT_FOUND)?;
+            if epoch != CLOSES && epoch != known.epoch {
+                return Err(ErrorCode::INVALID_SHARE_SESSION_EPOCH);
+            }
+        }
+        let old = table.sessions.remove(&key);
+        table.partitions -= old.as_ref().map_or(0, |session| session.partitions.len());
+        if epoch == CLOSES {
+            return Ok(Vec::new());
+        }
+        let mut session = old.filter(|_| epoch != OPENS).unwrap_or_else(|| {
+            self.has_opened.store(true, Ordering::Relaxed);
+            Session { holder: self.number, epoch, partitions: BTreeSet::new() }
+        });
+        session.epoch = epoch.checked_add(1).unwrap_or(1);
+        session.partitions.extend(added);
+        for at in forgotten {
+            session.partitions.remove(at);
+        }
+        if table.sessions.len() >= SESSIONS_MAX
+            || table.partitions + session.partitions.len() > PARTITIONS_MAX
+        {
+            return Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED);
+        }
+        let partitions: Vec<_> = session.partitions.iter().copied().collect();
+        table.partitions += partitions.len();
+        table.sessions.insert(key, session);
+        Ok(partitions)
+    }
+
+    /// Ends the sessions that this connection has opened, and that no other connection has replaced.
+    pub(super) fn end(&self) -> Vec<SessionKey> {
+        if !self.has_opened.load(Ordering::Relaxed) {
+            return Vec::new();
+        }
+        let mut table = self.all.table.locked();
+        let ended: Vec<_> = table.sessions.extract_if(|_, it| it.holder == self.number).collect();
+        table.partitions -=
+            ended.iter().map(|(_, session)| session.partitions.len()).sum::<usize>();
+        ended.into_iter().map(|(key, _)| key).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(number: usize) -> SessionKey {
+        ("g".to_owned(), number.to_string().into())
+    }
+
+    #[test]
+    fn full_table_refuses_only_new_sessions() {
+        let holder = SessionHolder::new(Arc::default());
+        for number in 0..SESSIONS_MAX {
+            holder.advance(key(number), OPENS, &[], &[]).unwrap();
+        }
+        let advance = |number, epoch| holder.advance(key(number), epoch, &[], &[]).map(drop);
+        assert_eq!(advance(SESSIONS_MAX, OPENS), Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED));
+        assert_eq!([advance(0, 1), advance(1, OPENS), advance(2, CLOSES)], [Ok(()); 3]);
+        assert_eq!(advance(SESSIONS_MAX, OPENS), Ok(()));
+    }
+
+    #[test]
+    fn replaced_session_outlasts_its_first_connection() {
+        let all = Arc::default();
+        let (first, second) = (SessionHolder::new(Arc::clone(&all)), SessionHolder::new(all));
+        first.advance(key(0), OPENS, &[], &[]).unwrap();
+        first.advance(key(1), OPENS, &[], &[]).unwrap();
+        second.advance(key(0), OPENS, &[], &[]).unwrap();
+        second.advance(key(1), 1, &[], &[]).unwrap();
+        assert_eq!((first.end(), second.end()), (vec![key(1)], vec![key(0)]));
+    }
+}
