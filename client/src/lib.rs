@@ -42,6 +42,8 @@
 //! A [`TransactionalProducer`] commits records to several partitions together, also with a consumer's
 //! offsets.
 //!
+//! A [`Queue`] hands single records to any number of receivers, if wanted in order by key.
+//!
 //! [`Client::search`] finds records by key, header, field or text.
 //!
 //! [`ClientBuilder::tls`] shows how to connect to a secured cluster.
@@ -75,6 +77,7 @@ mod latency;
 mod metadata;
 mod pool;
 mod producer;
+mod queue;
 mod record;
 mod retry;
 mod router;
@@ -103,19 +106,20 @@ pub use thalweg_protocol::native::{
     RemoveBrokerResponse as BrokerRemoval, ReplicaMove, ReplicatedPartition, ReplicatedTopic,
     ReplicationFactor, SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId,
     StrayReplica, TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,
-    VotersResponse as Voters,
+    Verdict, VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
-    BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, Isolation, LeaderEpoch,
-    MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Retry, TimestampMs, TopicId,
-    TopicName, TopicNameError,
+    BrokerEpoch, BrokerId, ClusterId, DELIVER_AT_HEADER, DirectoryId, ErrorCode, GroupEpoch,
+    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Retry,
+    TimestampMs, TopicId, TopicName, TopicNameError,
 };
 
 pub use admin::{
     Admin, AlterCluster, AlterTopic, AlteredAccess, BatchPosition, BrokerClock, BrokerSecurity,
-    BrokerSetting, ClusterSurvey, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice,
-    ListedOffset, NewTopic, OfflineReplica, PartitionMove, PlannedReset, ResetTo, StableEnd,
-    StoredBatches, TopicListing, TransactionListing, VoterChoice,
+    BrokerSetting, ClusterSurvey, CompactionStatus, CreatedTopic, GroupDetails, GroupListing,
+    GroupSetting, LeaderChoice, ListedOffset, NewQueue, NewTopic, OfflineReplica, PartitionMove,
+    PlannedReset, QueuePartition, ResetTo, StableEnd, StoredBatches, TopicListing,
+    TransactionListing, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;
@@ -132,6 +136,7 @@ pub use error::{
     TransactionError,
 };
 pub use producer::{Delivered, Producer, ProducerBuilder, ProducerStats, Receipt, Receipts};
+pub use queue::{Acknowledgement, Delivery, InvalidReceipt, LockReceipt, Queue, QueueMembership};
 pub use record::{Partition, Record};
 pub use router::Waiting;
 pub use search::{

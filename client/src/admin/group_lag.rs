@@ -1,6 +1,7 @@
 //! The log ends that the leaders add to the description of groups: the lag in partitions that the
 //! coordinator does not lead, and the starts of open transactions.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -13,6 +14,7 @@ use thalweg_protocol::{Isolation, Offset, PartitionIndex, TopicId, TopicName};
 
 use super::Admin;
 use super::cluster::ANSWER_MAX;
+use super::group_details::GroupDetails;
 
 /// The partitions to look up at one leader.
 type EndQueries = BTreeMap<TopicId, Vec<ListOffsetsPartition>>;
@@ -66,9 +68,11 @@ impl Admin {
     }
 
     /// Adds the lag that the coordinators did not know. It stays unknown where a leader does not
-    /// respond.
-    pub(super) async fn add_lag(&self, groups: &mut [DescribedGroup]) {
-        let (unknown, all) = (self.locate(groups, is_unknown).await, Isolation::ReadUncommitted);
+    /// respond. Only its coordinator can count the lag of a queue.
+    pub(super) async fn add_lag(&self, groups: &mut [GroupDetails]) {
+        let mut groups: Vec<_> =
+            groups.iter_mut().filter(|it| it.queue.is_none()).map(|it| &mut it.group).collect();
+        let (unknown, all) = (self.locate(&groups, is_unknown).await, Isolation::ReadUncommitted);
         let (starts, records_ends, high_watermarks) = tokio::join!(
             self.ends(&unknown, OffsetQuery::Earliest, all, false),
             self.ends(&unknown, OffsetQuery::Latest, all, true),
@@ -89,11 +93,11 @@ impl Admin {
     /// Selects partitions of these groups, and refreshes their leaders.
     async fn locate(
         &self,
-        groups: &[DescribedGroup],
+        groups: &[impl Borrow<DescribedGroup>],
         is_wanted: fn(&DescribedOffset) -> bool,
     ) -> BTreeSet<Place> {
         let mut places = BTreeSet::new();
-        for topic in groups.iter().flat_map(|group| &group.offsets) {
+        for topic in groups.iter().flat_map(|group| &group.borrow().offsets) {
             let Ok(name) = TopicName::new(&topic.name) else { continue };
             for it in topic.partitions.iter().filter(|it| is_wanted(it)) {
                 self.router.metadata().want(&name);

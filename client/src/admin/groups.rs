@@ -1,6 +1,6 @@
 //! Consumer groups: listing, description, deletion and reset.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
@@ -14,11 +14,12 @@ use thalweg_protocol::{
     ErrorCode, Isolation, MemberEpoch, Offset, PartitionIndex, TopicId, TopicName,
 };
 
+use super::group_details::GroupDetails;
 use super::{Admin, name};
 use crate::consumer::{
     CommitError, CommitOffset, Committed, FailedCommit, GroupPartition, StartAt, resolve,
 };
-use crate::error::{AdminError, ConfigError, ConsumeError};
+use crate::error::{AdminError, ConsumeError};
 use crate::record::Partition;
 use crate::router::only;
 
@@ -74,6 +75,14 @@ impl Admin {
     /// `states` is empty. Shards that are still loading are retried until the API timeout; those
     /// that stay unavailable are listed as missing.
     pub async fn list_groups(&self, states: &[GroupState]) -> Result<GroupListing, AdminError> {
+        Ok(self.list_groups_and_queues(states).await?.0)
+    }
+
+    /// Like [`Self::list_groups`], and also returns the names of those groups that are queues.
+    pub async fn list_groups_and_queues(
+        &self,
+        states: &[GroupState],
+    ) -> Result<(GroupListing, BTreeSet<String>), AdminError> {
         let request = ListGroupsRequest { states: states.to_vec() };
         let lacks = |answer: &ListGroupsResponse| {
             let mut errors = answer.missing.iter().map(|shard| &shard.error);
@@ -81,16 +90,17 @@ impl Admin {
         };
         let answers =
             self.router.ask_every_broker("list groups", self.any(), &request, lacks).await?;
-        let (mut groups, mut missing) = (Vec::new(), Vec::new());
+        let (mut groups, mut missing, mut queues) = (Vec::new(), Vec::new(), BTreeSet::new());
         for answer in answers {
             groups.extend(answer.groups);
             missing.extend(answer.missing);
+            queues.extend(answer.queues);
         }
         groups.sort_by(|a, b| a.group.cmp(&b.group));
         // While a shard moves, two brokers may list its groups.
         groups.dedup_by(|a, b| a.group == b.group);
         missing.sort_by_key(|shard| shard.shard);
-        Ok(GroupListing { groups, missing })
+        Ok((GroupListing { groups, missing }, queues))
     }
 
     /// Describes a group. The log ends come from the partitions' leaders; where one does not
@@ -98,10 +108,10 @@ impl Admin {
     pub async fn describe_group(&self, group: &str) -> Result<DescribedGroup, AdminError> {
         let mut described = self.ask_about(group).await?;
         self.add_lag(std::slice::from_mut(&mut described)).await;
-        Ok(described)
+        Ok(described.group)
     }
 
-    async fn ask_about(&self, group: &str) -> Result<DescribedGroup, AdminError> {
+    pub(super) async fn ask_about(&self, group: &str) -> Result<GroupDetails, AdminError> {
         let operation = format!("describe group {group}");
         let request = DescribeGroupsRequest { groups: vec![group.to_owned()] };
         self.router
@@ -109,7 +119,7 @@ impl Admin {
                 let described = only(answer.groups)?;
                 match described.error {
                     Some(error) => Err(error),
-                    None => Ok(described),
+                    None => Ok(GroupDetails::new(described, &answer.queues)),
                 }
             })
             .await
@@ -121,31 +131,46 @@ impl Admin {
         &self,
         groups: &[S],
     ) -> Result<Vec<DescribedGroup>, AdminError> {
+        Ok(self.describe_groups_and_queues(groups).await?.into_iter().map(|it| it.group).collect())
+    }
+
+    /// Like [`Self::describe_groups`], with the figures of those groups that are queues.
+    pub async fn describe_groups_and_queues<S: AsRef<str>>(
+        &self,
+        groups: &[S],
+    ) -> Result<Vec<GroupDetails>, AdminError> {
         let mut by_coordinator: BTreeMap<Arc<str>, Vec<String>> = BTreeMap::new();
         for (group, address) in self.router.find_coordinators(groups).await {
             by_coordinator.entry(address).or_default().push(group);
         }
         let asked = by_coordinator.into_iter().map(|(address, groups)| async move {
             let request = DescribeGroupsRequest { groups };
-            let answer = self.router.ask_once(&address, &request).await;
-            answer.map(|answer| answer.groups).unwrap_or_default()
+            let Ok(answer) = self.router.ask_once(&address, &request).await else {
+                return Vec::new();
+            };
+            answer
+                .groups
+                .into_iter()
+                .map(|group| GroupDetails::new(group, &answer.queues))
+                .collect()
         });
         let described = futures_util::future::join_all(asked).await.into_iter().flatten();
-        let mut known: BTreeMap<String, DescribedGroup> =
-            described.map(|described| (described.group.clone(), described)).collect();
+        let mut known: BTreeMap<String, GroupDetails> =
+            described.map(|described| (described.group.group.clone(), described)).collect();
         // Retry the groups that are missing or failed temporarily.
         let each = groups.iter().map(|group| {
-            let is_final = |found: &DescribedGroup| {
-                found.error.as_ref().is_none_or(|error| !error.code.is_retriable())
+            let is_final = |found: &GroupDetails| {
+                found.group.error.as_ref().is_none_or(|error| !error.code.is_retriable())
             };
             let found = known.remove(group.as_ref()).filter(is_final);
             async move {
                 match found {
                     Some(found) => Ok(found),
                     None => match self.ask_about(group.as_ref()).await {
-                        Err(AdminError::Refused { code, message, .. }) => {
-                            Ok(missing(group.as_ref(), ApiError { code, message }))
-                        }
+                        Err(AdminError::Refused { code, message, .. }) => Ok(GroupDetails::new(
+                            missing(group.as_ref(), ApiError { code, message }),
+                            &[],
+                        )),
                         other => other,
                     },
                 }
@@ -208,7 +233,7 @@ impl Admin {
     pub async fn group_offsets(&self, group: &str) -> Result<Vec<Committed>, AdminError> {
         let described = self.ask_about(group).await?;
         let mut committed = Vec::new();
-        for topic in described.offsets {
+        for topic in described.group.offsets {
             let Ok(name) = TopicName::new(&topic.name) else {
                 continue;
             };
@@ -227,38 +252,25 @@ impl Admin {
     }
 
     /// Commits offsets for a group without being a member, for example to reset them. Refused while
-    /// the group has members; the error names them.
+    /// the group has members; the error names them. A queue takes only [`Self::reset_queue`].
     pub async fn commit_group_offsets(
         &self,
         group: &str,
         offsets: impl IntoIterator<Item = CommitOffset>,
     ) -> Result<(), CommitError> {
         let operation = format!("commit offsets of group {group}");
-        let mut topics: BTreeMap<(TopicId, TopicName), Vec<CommitPartition>> = BTreeMap::new();
-        let mut count = 0;
-        for wanted in offsets {
-            let topic = TopicName::new(&wanted.topic).map_err(ConfigError::from)?;
-            let id = self.router.topic_id(&operation, &topic).await.map_err(CommitError::Lookup)?;
-            count += 1;
-            topics.entry((id, topic)).or_default().push(CommitPartition {
-                partition: wanted.partition,
-                offset: wanted.offset,
-                leader_epoch: wanted.leader_epoch,
-                metadata: wanted.metadata,
-            });
-        }
+        let (topics, names) =
+            self.commit_topics(&operation, offsets).await.map_err(lookup_error)?;
+        let count = topics.iter().map(|topic| topic.partitions.len()).sum();
         if count == 0 {
             return Ok(());
         }
-        let names: BTreeMap<TopicId, TopicName> = topics.keys().cloned().collect();
+        let (member, epoch) = (String::new(), MemberEpoch::NONE);
         let request = CommitOffsetsRequest {
             group: group.to_owned(),
-            member: String::new(),
-            epoch: MemberEpoch::NONE,
-            topics: topics
-                .into_iter()
-                .map(|((topic, _), partitions)| CommitTopic { topic, partitions })
-                .collect(),
+            member,
+            epoch,
+            topics,
             transaction: None,
         };
         let answered = self
@@ -271,6 +283,28 @@ impl Admin {
             return Ok(());
         }
         Err(CommitError::Partitions { group: group.to_owned(), failed, of: count })
+    }
+
+    /// The offsets by the ids of their topics, and the name of each id.
+    pub(super) async fn commit_topics(
+        &self,
+        operation: &str,
+        offsets: impl IntoIterator<Item = CommitOffset>,
+    ) -> Result<(Vec<CommitTopic>, BTreeMap<TopicId, TopicName>), AdminError> {
+        let mut topics: BTreeMap<(TopicId, TopicName), Vec<CommitPartition>> = BTreeMap::new();
+        for wanted in offsets {
+            let topic = name(&wanted.topic)?;
+            let id = self.router.topic_id(operation, &topic).await?;
+            topics.entry((id, topic)).or_default().push(CommitPartition {
+                partition: wanted.partition,
+                offset: wanted.offset,
+                leader_epoch: wanted.leader_epoch,
+                metadata: wanted.metadata,
+            });
+        }
+        let names = topics.keys().cloned().collect();
+        let topic = |((topic, _), partitions)| CommitTopic { topic, partitions };
+        Ok((topics.into_iter().map(topic).collect(), names))
     }
 
     /// Computes the effect of a reset, for the given partitions of `topic` or for all. Offsets
@@ -337,7 +371,7 @@ impl Admin {
     }
 }
 
-fn failed(
+pub(super) fn failed(
     answered: Vec<GroupTopicResult>,
     names: &BTreeMap<TopicId, TopicName>,
 ) -> Vec<FailedCommit> {
@@ -372,7 +406,14 @@ fn missing(group: &str, error: ApiError) -> DescribedGroup {
     }
 }
 
-fn commit_error(group: &str, error: AdminError) -> CommitError {
+pub(super) fn lookup_error(error: AdminError) -> CommitError {
+    match error {
+        AdminError::Config(error) => CommitError::Config(error),
+        other => CommitError::Lookup(other),
+    }
+}
+
+pub(super) fn commit_error(group: &str, error: AdminError) -> CommitError {
     let group = group.to_owned();
     match error {
         AdminError::Refused { code, message, .. } => CommitError::Refused { group, code, message },

@@ -236,7 +236,11 @@ fn list(state: &mut State) -> ListGroupsResponse {
         shard: PartitionIndex::new(7),
         error: ApiError::new(code, "shard 7 of __consumer_offsets: planned"),
     });
-    ListGroupsResponse { groups: vec![listed], missing: missing.into_iter().collect() }
+    ListGroupsResponse {
+        groups: vec![listed],
+        missing: missing.into_iter().collect(),
+        queues: Vec::new(),
+    }
 }
 
 fn heartbeat(

@@ -1,0 +1,146 @@
+//! A record that a queue has delivered, its receipt, and the verdict on it.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use thalweg_protocol::batch::{BatchError, BatchReader, Record};
+use thalweg_protocol::native::{self, ReceivedPartition, Verdict};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
+
+/// The bytes of a reason that the broker keeps.
+const REASON_BYTES_MAX: usize = 1_024;
+
+/// A record that is locked for its receiver.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Delivery {
+    /// The record.
+    pub record: Record,
+    /// Names the record and this attempt.
+    pub receipt: LockReceipt,
+    /// The remaining time of the lock when the broker responded.
+    pub lock: Duration,
+}
+
+/// Names one delivery of a record. Its holder may acknowledge the record, from any process and also
+/// after a change of the leader. As text it needs no escaping in a URL.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct LockReceipt {
+    /// The topic's name.
+    pub topic: TopicName,
+    /// The topic's id.
+    pub topic_id: TopicId,
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// The offset of the record.
+    pub offset: Offset,
+    /// The number of the delivery, from 1.
+    pub attempt: u16,
+    /// The leader epoch of the record.
+    pub leader_epoch: LeaderEpoch,
+}
+
+/// A text that is no [`LockReceipt`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the receipt is malformed; pass it exactly as the queue has returned it")]
+#[non_exhaustive]
+pub struct InvalidReceipt;
+
+/// The verdict on one delivery.
+#[derive(Clone, Debug)]
+#[must_use = "`Queue::acknowledge` sends the acknowledgement"]
+pub struct Acknowledgement {
+    pub(super) topic: TopicName,
+    pub(super) wire: native::Acknowledgement,
+}
+
+impl Acknowledgement {
+    /// An acknowledgement without a reason, and with the back-off of the queue.
+    pub fn new(receipt: &LockReceipt, verdict: Verdict) -> Self {
+        let LockReceipt { topic_id: topic, partition, offset, attempt, leader_epoch, .. } =
+            *receipt;
+        let (delay_ms, reason) = (None, String::new());
+        let wire = native::Acknowledgement {
+            topic,
+            partition,
+            offset,
+            attempt,
+            leader_epoch,
+            verdict,
+            delay_ms,
+            reason,
+        };
+        Self { topic: receipt.topic.clone(), wire }
+    }
+
+    /// For a release, sets the time until the next attempt instead of the back-off.
+    pub fn delay(mut self, delay: Duration) -> Self {
+        self.wire.delay_ms = Some(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX));
+        self
+    }
+
+    /// For a release or a rejection, sets the text of the dead letter. Its first 1,024 bytes count.
+    pub fn reason(mut self, reason: impl Into<String>) -> Self {
+        self.wire.reason = reason.into();
+        self.wire.reason.truncate(self.wire.reason.floor_char_boundary(REASON_BYTES_MAX));
+        self
+    }
+}
+
+/// The records that a leader has returned for a partition of `topic`.
+pub(super) fn deliveries(
+    topic: &TopicName,
+    received: ReceivedPartition,
+    lock: Duration,
+) -> Result<Vec<Delivery>, BatchError> {
+    let ReceivedPartition { topic: topic_id, partition, records, acquired, .. } = received;
+    let mut deliveries = Vec::new();
+    for batch in BatchReader::new(records) {
+        let batch = batch?;
+        batch.verify_checksum()?;
+        for record in batch.records()? {
+            let record = record?;
+            let offset = record.offset;
+            let range = acquired.get(acquired.partition_point(|range| range.last < offset));
+            let Some(range) = range.filter(|range| range.first <= offset) else { continue };
+            let (topic, attempt, leader_epoch) = (topic.clone(), range.attempt, range.leader_epoch);
+            let receipt = LockReceipt { topic, topic_id, partition, offset, attempt, leader_epoch };
+            deliveries.push(Delivery { record, receipt, lock });
+        }
+    }
+    Ok(deliveries)
+}
+
+impl fmt::Display for LockReceipt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { topic, topic_id, partition, offset, attempt, leader_epoch } = self;
+        write!(f, "{topic}~{partition}~{offset}~{attempt}~{leader_epoch}~{topic_id}")
+    }
+}
+
+impl FromStr for LockReceipt {
+    type Err = InvalidReceipt;
+
+    fn from_str(text: &str) -> Result<Self, InvalidReceipt> {
+        fn part<T: FromStr>(text: &str) -> Result<T, InvalidReceipt> {
+            text.parse().map_err(|_| InvalidReceipt)
+        }
+        let parts: Vec<_> = text.splitn(6, '~').collect();
+        let [topic, partition, offset, attempt, leader_epoch, topic_id] = parts[..] else {
+            return Err(InvalidReceipt);
+        };
+        let receipt = Self {
+            topic: part(topic)?,
+            topic_id: part(topic_id)?,
+            partition: PartitionIndex::new(part(partition)?),
+            offset: Offset::new(part(offset)?),
+            attempt: part(attempt)?,
+            leader_epoch: LeaderEpoch::new(part(leader_epoch)?),
+        };
+        let is_possible =
+            receipt.partition.get() >= 0 && receipt.offset >= Offset::ZERO && receipt.attempt > 0;
+        is_possible.then_some(receipt).ok_or(InvalidReceipt)
+    }
+}

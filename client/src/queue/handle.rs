@@ -1,0 +1,376 @@
+//! The requests to the leaders of a queue's partitions, and to its coordinator.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use thalweg_protocol::native::{
+    self, ApiError, AssignedTopic, GroupPartitions, QueueHeartbeatRequest, ReceiveRequest,
+    ReceiveResponse,
+};
+use thalweg_protocol::{ErrorCode, MemberEpoch, PartitionIndex, Retry, TopicId, TopicName};
+
+use super::delivery::{Acknowledgement, Delivery, deliveries};
+use crate::admin::Admin;
+use crate::client::Client;
+use crate::clock::{Instant, now};
+use crate::error::{AdminError, CallError};
+use crate::pool::Lane;
+use crate::router::{Call, LedPartition, Role, Router};
+
+/// The time for which the list of a queue's topics is reused.
+const TOPICS_AGE_MAX: Duration = Duration::from_secs(10);
+
+/// The longest single wait at a leader. A wait that another leader has outrun stays at its broker
+/// for so long.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The pause before leaders are asked again after a failure.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// A queue, whose records any number of receivers share. Cheap to clone.
+///
+/// This handle is no member of the queue, and renews no lock by itself.
+///
+/// ```no_run
+/// # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
+/// use std::time::Duration;
+/// use thalweg_client::{Acknowledgement, Verdict};
+///
+/// let queue = client.queue("mailers");
+/// for delivery in queue.receive(10, Duration::from_secs(20)).await? {
+///     println!("{:?}", delivery.record.value);
+///     queue.acknowledge([Acknowledgement::new(&delivery.receipt, Verdict::Accept)]).await.remove(0)?;
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct Queue {
+    router: Arc<Router>,
+    group: String,
+    topics: Arc<Mutex<Option<KnownTopics>>>,
+}
+
+/// The topics of a queue, and the time at which its coordinator named them.
+type KnownTopics = (Vec<TopicName>, Instant);
+
+/// The state of a member of a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct QueueMembership {
+    /// The epoch for the next heartbeat.
+    pub epoch: MemberEpoch,
+    /// The time until the next heartbeat.
+    pub interval: Duration,
+    /// All partitions of the member's topics.
+    pub topics: Vec<AssignedTopic>,
+}
+
+/// The partitions of a queue that one broker leads.
+#[derive(Default)]
+struct Led {
+    partitions: Vec<LedPartition>,
+    names: BTreeMap<TopicId, TopicName>,
+}
+
+/// The failures in one round of requests to all leaders.
+#[derive(Default)]
+struct Round {
+    has_response: bool,
+    failure: Option<CallError>,
+}
+
+impl Client {
+    /// The queue with this name, which [`Admin::create_queue`] creates.
+    pub fn queue(&self, group: impl Into<String>) -> Queue {
+        Queue { router: Arc::clone(self.router()), group: group.into(), topics: Arc::default() }
+    }
+}
+
+impl Queue {
+    /// The topics in which the queue has start offsets.
+    pub async fn topics(&self) -> Result<Vec<TopicName>, AdminError> {
+        let known = || self.topics.lock().unwrap_or_else(PoisonError::into_inner);
+        let recent = known().clone().filter(|(_, time)| now() < *time + TOPICS_AGE_MAX);
+        if let Some((topics, _)) = recent {
+            return Ok(topics);
+        }
+        let described = Admin::new(Arc::clone(&self.router)).describe_queue(&self.group).await?;
+        let names = described.group.offsets.iter().filter_map(|it| TopicName::new(&it.name).ok());
+        let topics: Vec<_> = names.collect();
+        for topic in &topics {
+            self.router.metadata().want(topic);
+        }
+        // Also finds added partitions. If the refresh fails, the leaders are missing and looked up again.
+        let _ = self.router.refresh(self.router.image().version).await;
+        *known() = Some((topics.clone(), now()));
+        Ok(topics)
+    }
+
+    /// Locks and returns up to `count` records. Waits up to `wait` for the first record, and returns
+    /// an empty list if there is none. Records of a dropped call stay locked until their locks expire.
+    pub async fn receive(&self, count: usize, wait: Duration) -> Result<Vec<Delivery>, AdminError> {
+        let (operation, started) = (format!("receive from queue {}", self.group), now());
+        let (mut last_response, mut attempts) = (started, 0);
+        loop {
+            let (mut round, mut received) = (Round::default(), Vec::new());
+            let leaders = self.leaders(&self.topics().await?, &mut round);
+            for (address, led) in &leaders {
+                if received.len() < count {
+                    let response =
+                        self.ask(address, led, count - received.len(), Duration::ZERO).await;
+                    received.extend(round.take(address, led, response));
+                }
+            }
+            let left = wait.saturating_sub(now() - started);
+            attempts += 1;
+            if round.has_response || round.failure.is_none() {
+                last_response = now();
+            }
+            if round.failure.is_some() {
+                // If the refresh fails, the next round reports the error.
+                let _ = self.router.refresh(self.router.image().version).await;
+            }
+            let is_over = left.is_zero() && round.has_response;
+            match round.failure {
+                _ if !received.is_empty() => return Ok(received),
+                None if left.is_zero() || count == 0 => return Ok(received),
+                None => self.wait(&leaders, count, left.min(WAIT_MAX)).await,
+                Some(last) => {
+                    let is_hopeless = now() - last_response >= self.router.options().api_timeout;
+                    if last.retry() == Retry::Never || is_hopeless {
+                        return Err(AdminError::after(&operation, attempts, now() - started, last));
+                    }
+                    tokio::time::sleep(PAUSE).await;
+                    if is_over {
+                        return Ok(received);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Sends acknowledgements, and repeats those that are unconfirmed. Returns their results in their
+    /// order. A success has the remaining time of the lock, which matters after a renewal.
+    ///
+    /// A lock that is lost fails with [`ErrorCode::LockLost`]. So may a release whose first response
+    /// was lost; accepting and rejecting can be repeated.
+    pub async fn acknowledge(
+        &self,
+        acknowledgements: impl IntoIterator<Item = Acknowledgement>,
+    ) -> Vec<Result<Duration, AdminError>> {
+        let mut by_partition: BTreeMap<_, (Vec<usize>, Vec<_>)> = BTreeMap::new();
+        for (index, Acknowledgement { topic, wire }) in acknowledgements.into_iter().enumerate() {
+            let (indexes, wires) =
+                by_partition.entry((topic, wire.topic, wire.partition)).or_default();
+            indexes.push(index);
+            wires.push(wire);
+        }
+        let sent =
+            by_partition.into_iter().map(|((topic, id, partition), (indexes, wires))| async move {
+                indexes.into_iter().zip(self.acknowledge_in(&topic, id, partition, wires).await)
+            });
+        let mut results: Vec<_> = join_all(sent).await.into_iter().flatten().collect();
+        results.sort_by_key(|(index, _)| *index);
+        results.into_iter().map(|(_, result)| result).collect()
+    }
+
+    async fn acknowledge_in(
+        &self,
+        topic: &TopicName,
+        id: TopicId,
+        partition: PartitionIndex,
+        acknowledgements: Vec<native::Acknowledgement>,
+    ) -> Vec<Result<Duration, AdminError>> {
+        let operation = format!(
+            "acknowledge in partition {partition} of topic {topic} for queue {}",
+            self.group
+        );
+        let count = acknowledgements.len();
+        let request = ReceiveRequest { acknowledgements, ..self.request() };
+        let judge = |response: ReceiveResponse| {
+            if response.acknowledged.len() != count {
+                return Err(ApiError::new(ErrorCode::Internal, "the response lacks results"));
+            }
+            let mut errors = response.acknowledged.iter().filter_map(|it| it.error.as_ref());
+            match errors.find(|error| error.code.is_retriable()) {
+                Some(_) if self.router.image().topics.get(topic).is_some_and(|it| it.id != id) => {
+                    Err(ApiError::new(
+                        ErrorCode::LockLost,
+                        "the receipt is for a topic that was deleted",
+                    ))
+                }
+                Some(error) => Err(error.clone()),
+                None => Ok(response),
+            }
+        };
+        let response = match self
+            .router
+            .ask_leader(&operation, topic, partition, |_, _| request.clone(), judge)
+            .await
+        {
+            Ok(response) => response,
+            Err(error) => return vec![Err(error); count],
+        };
+        let refused = |ApiError { code, message }| AdminError::Refused {
+            operation: operation.clone(),
+            code,
+            message,
+        };
+        let lock = Duration::from_millis(response.lock_ms.into());
+        response
+            .acknowledged
+            .into_iter()
+            .map(|it| it.error.map_or(Ok(lock), |error| Err(refused(error))))
+            .collect()
+    }
+
+    /// Joins the queue with [`MemberEpoch::JOIN`], stays a member with the returned epoch, or leaves
+    /// with [`MemberEpoch::LEAVE`]. Members show in the description of the queue, and prevent a reset.
+    /// `member` is a unique id, such as a random UUID.
+    pub async fn heartbeat(
+        &self,
+        member: &str,
+        epoch: MemberEpoch,
+    ) -> Result<QueueMembership, AdminError> {
+        let mut topics = None;
+        if epoch != MemberEpoch::LEAVE {
+            topics = Some(self.topics().await?.iter().map(ToString::to_string).collect());
+        }
+        let request = QueueHeartbeatRequest {
+            group: self.group.clone(),
+            member: member.to_owned(),
+            epoch,
+            topics,
+        };
+        let operation = format!("send a heartbeat to queue {}", self.group);
+        let response =
+            self.router.ask_coordinator(&operation, &self.group, &request, |it, _| Ok(it)).await?;
+        let interval = Duration::from_millis(response.heartbeat_interval_ms.into());
+        Ok(QueueMembership { epoch: response.epoch, interval, topics: response.topics })
+    }
+
+    /// A request that does nothing.
+    fn request(&self) -> ReceiveRequest {
+        ReceiveRequest {
+            group: self.group.clone(),
+            acknowledgements: Vec::new(),
+            topics: Vec::new(),
+            records_max: 0,
+            bytes_max: u32::MAX,
+            wait_ms_max: 0,
+        }
+    }
+
+    /// The leaders of the topics' partitions, in random order, so that none starves the others.
+    fn leaders(&self, topics: &[TopicName], round: &mut Round) -> Vec<(Arc<str>, Led)> {
+        let (image, mut leaders) = (self.router.image(), BTreeMap::<_, Led>::new());
+        for name in topics.iter().filter(|name| !image.missing.contains(*name)) {
+            let Some(topic) = image.topics.get(name) else {
+                round.fail(CallError::NoLeader);
+                continue;
+            };
+            for partition in (0..).take(topic.partitions.len()).map(PartitionIndex::new) {
+                let Some(leader) = self.router.leader(name, partition) else {
+                    round.fail(CallError::NoLeader);
+                    continue;
+                };
+                let led = leaders.entry(leader.address).or_default();
+                led.partitions.push(LedPartition {
+                    topic: topic.id,
+                    partition,
+                    epoch: leader.epoch,
+                });
+                led.names.entry(topic.id).or_insert_with(|| name.clone());
+            }
+        }
+        let mut leaders: Vec<_> = leaders.into_iter().collect();
+        fastrand::shuffle(&mut leaders);
+        leaders
+    }
+
+    /// Acquires records at one leader, or with a `wait` only waits for them.
+    async fn ask(
+        &self,
+        address: &Arc<str>,
+        led: &Led,
+        count: usize,
+        wait: Duration,
+    ) -> Result<ReceiveResponse, CallError> {
+        let topics =
+            led.partitions.chunk_by(|a, b| a.topic == b.topic).map(|topic| GroupPartitions {
+                topic: topic[0].topic,
+                partitions: topic.iter().map(|led| led.partition).collect(),
+            });
+        let request = ReceiveRequest {
+            topics: topics.collect(),
+            records_max: u32::try_from(count).unwrap_or(u32::MAX),
+            wait_ms_max: u32::try_from(wait.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX),
+            ..self.request()
+        };
+        let (role, timeout) =
+            (Role::Leader(&led.partitions), self.router.options().request_timeout + wait);
+        let call =
+            Call { address, lane: Lane::Fetch, role, timeout, wait_max: wait, watcher: None };
+        self.router.call(call, &request).await
+    }
+
+    /// Waits until the first leader has a record, fails, or has waited long enough.
+    async fn wait(&self, leaders: &[(Arc<str>, Led)], count: usize, wait: Duration) {
+        let mut waits: FuturesUnordered<_> =
+            leaders.iter().map(|(address, led)| self.ask(address, led, count, wait)).collect();
+        match waits.next().await {
+            Some(Ok(_)) => {}
+            Some(Err(_)) => tokio::time::sleep(PAUSE).await,
+            None => tokio::time::sleep(wait).await,
+        }
+    }
+}
+
+impl Round {
+    /// Keeps the failure that no repetition can end, or else the last failure.
+    fn fail(&mut self, failure: CallError) {
+        if self.failure.as_ref().is_none_or(|known| known.retry() != Retry::Never) {
+            self.failure = Some(failure);
+        }
+    }
+
+    /// The records in the response of a leader.
+    fn take(
+        &mut self,
+        address: &str,
+        led: &Led,
+        response: Result<ReceiveResponse, CallError>,
+    ) -> Vec<Delivery> {
+        let response = match response {
+            Ok(response) => response,
+            Err(failure) => {
+                self.fail(failure);
+                return Vec::new();
+            }
+        };
+        self.has_response |= response.partitions.iter().filter(|it| it.error.is_some()).count()
+            < led.partitions.len();
+        let (lock, mut received) = (Duration::from_millis(response.lock_ms.into()), Vec::new());
+        for mut partition in response.partitions {
+            let (address, api) = (|| address.to_owned(), "receive");
+            if let Some(error) = partition.error.take() {
+                self.fail(CallError::Refused { address: address(), api, error });
+            } else if let Some(topic) = led.names.get(&partition.topic) {
+                match deliveries(topic, partition, lock) {
+                    Ok(deliveries) => received.extend(deliveries),
+                    Err(error) => self.fail(CallError::Undecodable {
+                        address: address(),
+                        api,
+                        reason: error.to_string(),
+                    }),
+                }
+            }
+        }
+        received
+    }
+}

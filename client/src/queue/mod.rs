@@ -1,0 +1,7 @@
+//! Receives single records of a queue, and acknowledges them by their receipts.
+
+mod delivery;
+mod handle;
+
+pub use delivery::{Acknowledgement, Delivery, InvalidReceipt, LockReceipt};
+pub use handle::{Queue, QueueMembership};
