@@ -26,6 +26,7 @@ mod growth;
 mod joining;
 mod membership;
 mod moves;
+mod queues;
 mod quorum;
 mod recovery;
 mod removal;

@@ -509,7 +509,9 @@ async fn missing_features_have_clear_errors() {
 async fn group_shows_the_session_timeout_of_the_broker() {
     let (_fixture, mut client) = start_connected().await;
     let described = describe(&mut client, GROUP, "unused", None).await;
-    assert_eq!((described.error_code, described.configs.len()), (ErrorCode::NONE, 1));
+    assert_eq!(described.error_code, ErrorCode::NONE);
+    let of_consumers = described.configs.iter().filter(|it| it.name.starts_with("consumer."));
+    assert_eq!(of_consumers.count(), 1);
     let timeout = config(&described, "consumer.session.timeout.ms");
     assert_eq!(
         (timeout.value.as_deref(), timeout.config_source, timeout.read_only),

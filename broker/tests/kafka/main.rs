@@ -41,6 +41,7 @@ mod replay;
 mod sequences;
 mod sessions;
 mod several_brokers;
+mod share;
 mod timestamps;
 mod topic_ids;
 mod transactions;

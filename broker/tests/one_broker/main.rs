@@ -26,6 +26,7 @@ mod log_dirs;
 mod lost_groups;
 mod metrics;
 mod produce;
+mod queues;
 mod read;
 mod restart;
 mod scrub;

@@ -1,11 +1,13 @@
 //! The audit log tells who has changed what, and attempts from changes.
 
 use thalweg_broker::config::AccessMode;
-use thalweg_protocol::Offset;
+use thalweg_protocol::access::Operation::{AlterConfigs, Read, Write};
+use thalweg_protocol::access::ResourceKind::{Group, Topic};
 use thalweg_protocol::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};
 use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest, ConfigChange};
+use thalweg_protocol::{ErrorCode, Offset};
 
-use super::setup::{FIRST, Setup, commit, create, init};
+use super::setup::{FIRST, Setup, allow, commit, create, init};
 
 /// The details of all changes of a resource so far.
 async fn changes(setup: &mut Setup, resource: &str) -> Vec<String> {
@@ -76,6 +78,27 @@ async fn changes_of_the_cluster_have_old_and_new_values() {
         r#"set producer_byte_rate of user "ann" to 2000 (was 1000)"#,
     ];
     assert_eq!(changes[changes.len() - 2..], expected);
+}
+
+#[tokio::test]
+async fn dead_letters_need_rights_and_are_audited() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    let topic = setup.topic("orders").await;
+    setup.commit("workers", topic).await;
+    let changes_asked = vec![setting("errors.deadletterqueue.topic.name", Some("dead"))];
+    let request =
+        native::GroupSettingsRequest { group: "workers".to_owned(), changes: changes_asked };
+    let (write, read) = (allow(Write, Topic, "dead"), allow(Read, Topic, "orders"));
+    for rights in [vec![write.clone()], vec![read.clone()], vec![write, read]] {
+        let expected = (rights.len() < 2).then_some(ErrorCode::NotAuthorized);
+        setup.set_acls(rights.into_iter().chain([allow(AlterConfigs, Group, "workers")])).await;
+        assert_eq!(setup.native.native(&request).await.err().map(|it| it.code), expected);
+    }
+    let changes = changes(&mut setup, "group:workers").await;
+    assert_eq!(
+        changes.last().unwrap(),
+        r#"set errors.deadletterqueue.topic.name to "dead" (was the default)"#
+    );
 }
 
 #[tokio::test]

@@ -23,10 +23,20 @@ macro_rules! with {
 pub(super) use with;
 
 pub fn all() -> Vec<Row> {
-    [records(), topics(), settings(), members(), offsets(), groups(), cluster(), access()]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        records(),
+        topics(),
+        settings(),
+        members(),
+        offsets(),
+        groups(),
+        share_groups(),
+        cluster(),
+        access(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 fn fetch(names: Names, replica_id: BrokerId) -> k::fetch::FetchRequest {
@@ -283,6 +293,66 @@ fn groups() -> Vec<Row> {
             .refusal(Refusal::Omission),
         kafka(&[(Delete, Group)], |it| {
             with!(delete_groups::DeleteGroupsRequest { groups_names: vec![it.group] })
+        }),
+    ]
+}
+
+fn share_groups() -> Vec<Row> {
+    let member = || Some("member".to_owned());
+    vec![
+        kafka(&[(Read, Group), (Describe, Topic)], |it| {
+            with!(share_group_heartbeat::ShareGroupHeartbeatRequest {
+                group_id: it.group,
+                member_id: "member".to_owned(),
+                subscribed_topic_names: Some(vec![it.topic]),
+            })
+        }),
+        kafka(&[(Describe, Group)], |it| {
+            with!(share_group_describe::ShareGroupDescribeRequest { group_ids: vec![it.group] })
+        }),
+        kafka(&[(Read, Group), (Read, Topic)], move |it| {
+            let partitions = vec![with!(share_acknowledge::SharePartition {})];
+            with!(share_fetch::ShareFetchRequest {
+                group_id: Some(it.group),
+                member_id: member(),
+                max_records: 1,
+                topics: vec![k::share_acknowledge::ShareTopic { topic_id: it.id, partitions }],
+            })
+        })
+        .by_id(),
+        // Without a session, the rights on topics are not reached.
+        kafka(&[(Read, Group)], move |it| {
+            with!(share_acknowledge::ShareAcknowledgeRequest {
+                group_id: Some(it.group),
+                member_id: member(),
+                share_session_epoch: 1,
+            })
+        }),
+        kafka(&[(Describe, Group), (Describe, Topic)], |it| {
+            use k::describe_share_group_offsets as offsets;
+            let topic =
+                offsets::ShareOffsetsTopic { topic_name: it.topic, partitions: vec![FIRST] };
+            let group =
+                offsets::ShareOffsetsGroup { group_id: it.group, topics: Some(vec![topic]) };
+            offsets::DescribeShareGroupOffsetsRequest { groups: vec![group] }
+        }),
+        kafka(&[(Read, Group), (Read, Topic)], |it| {
+            use k::alter_share_group_offsets as offsets;
+            let partitions = vec![offsets::AlterSharePartition::default()];
+            let topics = vec![offsets::AlterShareTopic { topic_name: it.topic, partitions }];
+            offsets::AlterShareGroupOffsetsRequest { group_id: it.group, topics }
+        }),
+        kafka(&[(Delete, Group), (Read, Topic)], |it| {
+            use k::delete_share_group_offsets as offsets;
+            let topics = vec![offsets::DeleteShareTopic { topic_name: it.topic }];
+            offsets::DeleteShareGroupOffsetsRequest { group_id: it.group, topics }
+        }),
+        kafka(&[(AlterConfigs, Group)], |it| {
+            let resource = with!(alter_configs::AlterConfigsResource {
+                resource_type: 32,
+                resource_name: it.group
+            });
+            with!(alter_configs::AlterConfigsRequest { resources: vec![resource] })
         }),
     ]
 }

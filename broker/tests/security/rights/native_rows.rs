@@ -17,7 +17,7 @@ use super::setup::{FIRST, USER, allow, commit, create, fetch, find, init, join, 
 const ABSENT_BROKER: BrokerId = BrokerId::new(99);
 
 pub fn all() -> Vec<Row> {
-    [records(), topics(), groups(), cluster(), moves(), access(), between_brokers()]
+    [records(), topics(), groups(), queues(), cluster(), moves(), access(), between_brokers()]
         .into_iter()
         .flatten()
         .collect()
@@ -136,6 +136,37 @@ fn groups() -> Vec<Row> {
             .or((Describe, Cluster))
             .refusal(Refusal::Omission),
         native(&[(Delete, Group)], |it| n::DeleteGroupsRequest { groups: vec![it.group] }),
+    ]
+}
+
+fn queues() -> Vec<Row> {
+    let settings = |group, changes| n::GroupSettingsRequest { group, changes };
+    vec![
+        native(&[(Read, Group), (Read, Topic)], |it| n::ReceiveRequest {
+            group: it.group,
+            acknowledgements: Vec::new(),
+            topics: vec![n::GroupPartitions { topic: it.id, partitions: vec![FIRST] }],
+            records_max: 1,
+            bytes_max: 1_000,
+            wait_ms_max: 0,
+        })
+        .by_id(),
+        native(&[(Read, Group), (Describe, Topic)], |it| n::QueueHeartbeatRequest {
+            group: it.group,
+            member: "member".to_owned(),
+            epoch: MemberEpoch::JOIN,
+            topics: Some(vec![it.topic]),
+        }),
+        native(&[(Read, Group), (Read, Topic)], |it| {
+            let topics = commit(&it.group, it.id, 1).topics;
+            n::StartQueueRequest { group: it.group, is_reset: true, topics }
+        })
+        .by_id(),
+        native(&[(DescribeConfigs, Group)], move |it| settings(it.group, Vec::new())),
+        native(&[(AlterConfigs, Group)], move |it| {
+            let value = Some("key".to_owned());
+            settings(it.group, vec![n::ConfigChange { key: "share.ordering".to_owned(), value }])
+        }),
     ]
 }
 

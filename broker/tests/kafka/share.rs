@@ -1,0 +1,300 @@
+//! Share groups with the requests of Kafka's clients: members, sessions, acknowledgements, settings and offsets.
+
+use thalweg_client::{CommitOffset, NewQueue};
+use thalweg_harness::until_async;
+use thalweg_protocol::kafka::ErrorCode;
+use thalweg_protocol::kafka::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterSharePartition, AlterShareTopic,
+};
+use thalweg_protocol::kafka::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use thalweg_protocol::kafka::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareTopic,
+};
+use thalweg_protocol::kafka::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use thalweg_protocol::kafka::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, ShareOffsetsGroup,
+};
+use thalweg_protocol::kafka::incremental_alter_configs::{
+    ConfigChange, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource,
+};
+use thalweg_protocol::kafka::join_group::{JoinGroupProtocol, JoinGroupRequest};
+use thalweg_protocol::kafka::list_groups::ListGroupsRequest;
+use thalweg_protocol::kafka::share_acknowledge::{
+    AcknowledgementBatch, ShareAcknowledgeRequest, SharePartition, ShareTopic,
+};
+use thalweg_protocol::kafka::share_fetch::{ShareFetchRequest, ShareFetchResponse};
+use thalweg_protocol::kafka::share_group_describe::ShareGroupDescribeRequest;
+use thalweg_protocol::kafka::share_group_heartbeat::{
+    ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+};
+use thalweg_protocol::{MemberEpoch, Offset, PartitionIndex, TopicId};
+
+use crate::client::KafkaClient;
+use crate::data::batch;
+use crate::support::{Fixture, create, within};
+
+const GROUP_RESOURCE: i8 = 32;
+const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
+const REJECT: i8 = 3;
+const RENEW: i8 = 4;
+
+/// A broker with four records in the topic `t`, and the queue `q` at their start.
+async fn start() -> Fixture {
+    let fixture = Fixture::start_with(|config| config.groups.offsets_partitions = 1);
+    create(&fixture.client(), "t", 1, &[]).await;
+    KafkaClient::connect(&fixture).await.produce(9, "t", batch(&["a", "b", "c", "d"])).await;
+    within(fixture.client().admin().create_queue(NewQueue::new("q").topic("t"))).await.unwrap();
+    fixture
+}
+
+struct Member {
+    client: KafkaClient,
+    group: &'static str,
+    id: &'static str,
+    topic: TopicId,
+    /// The epoch of the next request in its session.
+    epoch: i32,
+}
+
+impl Member {
+    async fn new(fixture: &Fixture, group: &'static str, id: &'static str) -> Self {
+        let mut client = KafkaClient::connect(fixture).await;
+        let topic = client.topic(12, "t").await.topic_id;
+        Self { client, group, id, topic, epoch: 0 }
+    }
+
+    async fn heartbeat(&mut self, member_epoch: MemberEpoch) -> ShareGroupHeartbeatResponse {
+        let request = ShareGroupHeartbeatRequest {
+            group_id: self.group.to_owned(),
+            member_id: self.id.to_owned(),
+            member_epoch,
+            rack_id: None,
+            subscribed_topic_names: Some(vec!["t".to_owned()]),
+        };
+        self.client.call(1, &request).await
+    }
+
+    fn topics(&self, batches: &[(i64, i64, &[i8])]) -> Vec<ShareTopic> {
+        let batch = |&(first, last, types): &(i64, i64, &[i8])| AcknowledgementBatch {
+            first_offset: Offset::new(first),
+            last_offset: Offset::new(last),
+            acknowledge_types: types.to_vec(),
+        };
+        let acknowledgement_batches = batches.iter().map(batch).collect();
+        let partition =
+            SharePartition { partition_index: PartitionIndex::new(0), acknowledgement_batches };
+        vec![ShareTopic { topic_id: self.topic, partitions: vec![partition] }]
+    }
+
+    async fn fetch(
+        &mut self,
+        max_records: i32,
+        batches: &[(i64, i64, &[i8])],
+    ) -> ShareFetchResponse {
+        let request = ShareFetchRequest {
+            group_id: Some(self.group.to_owned()),
+            member_id: Some(self.id.to_owned()),
+            share_session_epoch: self.epoch,
+            max_wait_ms: 20_000,
+            max_records,
+            topics: self.topics(batches),
+            ..Default::default()
+        };
+        self.epoch += 1;
+        self.client.call(2, &request).await
+    }
+
+    /// The first offset, the last offset and the delivery count of each acquired range.
+    async fn acquire(
+        &mut self,
+        max_records: i32,
+        batches: &[(i64, i64, &[i8])],
+    ) -> Vec<(i64, i64, i16)> {
+        let response = self.fetch(max_records, batches).await;
+        assert_eq!(response.error_code, ErrorCode::NONE, "{response:?}");
+        let partition = &response.responses[0].partitions[0];
+        assert_eq!(
+            (partition.error_code, partition.acknowledge_error_code),
+            (ErrorCode::NONE, ErrorCode::NONE)
+        );
+        let ranges = partition.acquired_records.iter();
+        ranges.map(|it| (it.first_offset.get(), it.last_offset.get(), it.delivery_count)).collect()
+    }
+
+    /// The error of the request, or else of its partition.
+    async fn acknowledge(&mut self, batches: &[(i64, i64, &[i8])]) -> ErrorCode {
+        let request = ShareAcknowledgeRequest {
+            group_id: Some(self.group.to_owned()),
+            member_id: Some(self.id.to_owned()),
+            share_session_epoch: self.epoch,
+            is_renew_ack: batches.iter().any(|batch| batch.2.contains(&RENEW)),
+            topics: self.topics(batches),
+        };
+        self.epoch += 1;
+        let response = self.client.call(2, &request).await;
+        response.responses.first().map_or(response.error_code, |it| it.partitions[0].error_code)
+    }
+
+    /// The start offset and the lag, if the group has an offset.
+    async fn position(&mut self) -> Option<(i64, i64)> {
+        let groups = vec![ShareOffsetsGroup { group_id: self.group.to_owned(), topics: None }];
+        let response = self.client.call(1, &DescribeShareGroupOffsetsRequest { groups }).await;
+        let partition = &response.groups[0].topics.first()?.partitions[0];
+        Some((partition.start_offset.get(), partition.lag))
+    }
+
+    async fn set(&mut self, name: &str, value: &str) -> ErrorCode {
+        let change = ConfigChange {
+            name: name.to_owned(),
+            config_operation: 0,
+            value: Some(value.to_owned()),
+        };
+        let resources = vec![IncrementalAlterConfigsResource {
+            resource_type: GROUP_RESOURCE,
+            resource_name: self.group.to_owned(),
+            configs: vec![change],
+        }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        self.client.call(1, &request).await.responses[0].error_code
+    }
+}
+
+#[tokio::test]
+async fn members_share_one_partition() {
+    let fixture = start().await;
+    let (mut one, mut two) =
+        (Member::new(&fixture, "q", "1").await, Member::new(&fixture, "q", "2").await);
+    for member in [&mut one, &mut two] {
+        let assignment = member.heartbeat(MemberEpoch::JOIN).await.assignment.unwrap();
+        assert_eq!(assignment.topic_partitions[0].partitions, [PartitionIndex::new(0)]);
+    }
+    assert_eq!(one.acquire(3, &[]).await, [(0, 2, 1)]);
+    assert_eq!(two.acquire(3, &[]).await, [(3, 3, 1)]);
+    assert_eq!(two.acknowledge(&[(3, 3, &[RENEW])]).await, ErrorCode::NONE);
+    assert_eq!(one.acquire(3, &[(0, 2, &[ACCEPT, RELEASE, REJECT])]).await, [(1, 1, 2)]);
+    until_async("the lag", async || one.position().await == Some((1, 2))).await;
+
+    let request =
+        ShareGroupDescribeRequest { group_ids: vec!["q".to_owned()], ..Default::default() };
+    let described = one.client.call(1, &request).await.groups.remove(0);
+    assert_eq!((&*described.group_state, described.members.len()), ("Stable", 2));
+    let listed = one.client.call(5, &ListGroupsRequest::default()).await.groups.remove(0);
+    assert_eq!((&*listed.group_type, &*listed.protocol_type), ("share", "share"));
+}
+
+#[tokio::test]
+async fn heartbeat_creates_a_group_with_its_settings() {
+    let fixture = start().await;
+    let mut member = Member::new(&fixture, "new", "1").await;
+    assert_eq!(member.set("share.auto.offset.reset", "never").await, ErrorCode::INVALID_CONFIG);
+    assert_eq!(member.set("share.auto.offset.reset", "by_duration:P36500D").await, ErrorCode::NONE);
+    let resource = DescribeConfigsResource {
+        resource_type: GROUP_RESOURCE,
+        resource_name: "new".to_owned(),
+        configuration_keys: Some(vec!["share.auto.offset.reset".to_owned()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let setting = member.client.call(4, &request).await.results.remove(0).configs.remove(0);
+    assert_eq!((setting.value.as_deref(), setting.config_source), (Some("by_duration:P36500D"), 8));
+    assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    assert_eq!(member.acquire(10, &[]).await, [(0, 3, 1)]);
+}
+
+#[tokio::test]
+async fn bad_acknowledgements_change_nothing() {
+    let fixture = start().await;
+    let (mut one, mut two) =
+        (Member::new(&fixture, "q", "1").await, Member::new(&fixture, "q", "2").await);
+    assert_eq!(one.acquire(2, &[]).await, [(0, 1, 1)]);
+    assert_eq!(two.acquire(2, &[]).await, [(2, 3, 1)]);
+    let (lost, invalid) = (ErrorCode::INVALID_RECORD_STATE, ErrorCode::INVALID_REQUEST);
+    let cases: [(&[(i64, i64, &[i8])], _); 8] = [
+        (&[(0, 2, &[ACCEPT])], lost),
+        (&[(0, i64::MAX, &[ACCEPT])], lost),
+        (&[(0, 0, &[ACCEPT]), (9, 9, &[ACCEPT])], lost),
+        (&[(0, i64::MAX, &[ACCEPT, ACCEPT])], invalid),
+        (&[(1, 0, &[ACCEPT])], invalid),
+        (&[(0, 1, &[ACCEPT]), (1, 1, &[ACCEPT])], invalid),
+        (&[(0, 1, &[])], invalid),
+        (&[(0, 1, &[9])], invalid),
+    ];
+    for (batches, expected) in cases {
+        assert_eq!(one.acknowledge(batches).await, expected, "{batches:?}");
+    }
+    assert_ne!(one.acknowledge(&[(i64::MIN, i64::MAX, &[ACCEPT, ACCEPT])]).await, ErrorCode::NONE);
+    assert_eq!(one.acknowledge(&[(0, 1, &[ACCEPT])]).await, ErrorCode::NONE);
+    assert_eq!(one.acknowledge(&[(0, 1, &[ACCEPT])]).await, lost);
+}
+
+#[tokio::test]
+async fn end_of_a_session_returns_its_records() {
+    let fixture = start().await;
+    let mut one = Member::new(&fixture, "q", "1").await;
+    one.epoch = 1;
+    assert_eq!(one.fetch(1, &[]).await.error_code, ErrorCode::SHARE_SESSION_NOT_FOUND);
+    one.epoch = 0;
+    assert_eq!(one.acquire(4, &[]).await, [(0, 3, 1)]);
+    one.epoch = 7;
+    assert_eq!(one.fetch(1, &[]).await.error_code, ErrorCode::INVALID_SHARE_SESSION_EPOCH);
+    one.epoch = -1;
+    assert_eq!(one.acknowledge(&[(0, 0, &[ACCEPT])]).await, ErrorCode::NONE);
+
+    let mut two = Member::new(&fixture, "q", "2").await;
+    assert_eq!(two.acquire(4, &[]).await, [(1, 3, 2)]);
+    drop(two);
+    assert_eq!(Member::new(&fixture, "q", "3").await.acquire(4, &[]).await, [(1, 3, 3)]);
+}
+
+#[tokio::test]
+async fn consumers_and_workers_do_not_mix() {
+    let fixture = start().await;
+    let offsets = [CommitOffset::new("t", 0, Offset::new(1))];
+    within(fixture.client().admin().commit_group_offsets("g", offsets)).await.unwrap();
+    let mut member = Member::new(&fixture, "g", "1").await;
+    assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::GROUP_ID_NOT_FOUND);
+    assert_ne!(member.fetch(1, &[]).await.error_code, ErrorCode::NONE);
+
+    let heartbeat = ConsumerGroupHeartbeatRequest {
+        group_id: "q".to_owned(),
+        member_id: "1".to_owned(),
+        rebalance_timeout_ms: 300_000,
+        subscribed_topic_names: Some(vec!["t".to_owned()]),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    };
+    assert_eq!(member.client.call(1, &heartbeat).await.error_code, ErrorCode::GROUP_ID_NOT_FOUND);
+    let join = JoinGroupRequest {
+        group_id: "q".to_owned(),
+        session_timeout_ms: 45_000,
+        protocol_type: "consumer".to_owned(),
+        protocols: vec![JoinGroupProtocol { name: "range".to_owned(), ..Default::default() }],
+        ..Default::default()
+    };
+    assert_eq!(
+        member.client.call(5, &join).await.error_code,
+        ErrorCode::INCONSISTENT_GROUP_PROTOCOL
+    );
+}
+
+#[tokio::test]
+async fn offsets_change_only_without_members() {
+    let fixture = start().await;
+    let mut member = Member::new(&fixture, "q", "1").await;
+    let partition = AlterSharePartition {
+        partition_index: PartitionIndex::new(0),
+        start_offset: Offset::new(3),
+    };
+    let topics = vec![AlterShareTopic { topic_name: "t".to_owned(), partitions: vec![partition] }];
+    let alter = AlterShareGroupOffsetsRequest { group_id: "q".to_owned(), topics };
+    let topics = vec![DeleteShareTopic { topic_name: "t".to_owned() }];
+    let delete = DeleteShareGroupOffsetsRequest { group_id: "q".to_owned(), topics };
+    member.heartbeat(MemberEpoch::JOIN).await;
+    assert_eq!(member.client.call(0, &alter).await.error_code, ErrorCode::NON_EMPTY_GROUP);
+    assert_eq!(member.client.call(0, &delete).await.error_code, ErrorCode::NON_EMPTY_GROUP);
+    member.heartbeat(MemberEpoch::LEAVE).await;
+    assert_eq!(member.client.call(0, &alter).await.error_code, ErrorCode::NONE);
+    assert_eq!(member.acquire(4, &[]).await, [(3, 3, 1)]);
+    assert_eq!(member.client.call(0, &delete).await.error_code, ErrorCode::NONE);
+    assert_eq!(member.position().await, None);
+}
