@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use thalweg_broker::base::{Clock, SystemClock};
 use thalweg_client::{
-    Acknowledgement, AdminError, Client, CommitOffset, DELIVER_AT_HEADER, Delivery, LockReceipt,
-    NewQueue, Queue, Record, Verdict,
+    Acknowledgement, AdminError, Client, CommitOffset, Compression, DELIVER_AT_HEADER, Delivery,
+    LockReceipt, NewQueue, Queue, Record, Verdict,
 };
 use thalweg_harness::until_async;
 use thalweg_protocol::{ErrorCode, MemberEpoch, Offset, TimestampMs};
@@ -14,6 +14,7 @@ use crate::support::{Fixture, create, numbered, publish, read, within};
 
 const LONG: Duration = Duration::from_secs(20);
 const DEAD_LETTERS: (&str, &str) = ("errors.deadletterqueue.topic.name", "dead");
+const COPIES: (&str, &str) = ("errors.deadletterqueue.copy.record.enable", "true");
 
 /// The queue `mail` on the topic `jobs`, with one partition.
 struct Jobs {
@@ -137,6 +138,60 @@ async fn waiting_worker_gets_a_new_record() {
 }
 
 #[tokio::test]
+async fn only_committed_records_are_delivered() {
+    let jobs = Jobs::start(&[("share.isolation.level", "read_committed")]).await;
+    let mut producer = within(jobs.client.producer().transactional("sender")).await.unwrap();
+    let mut transaction = producer.begin().await.unwrap();
+    transaction.send(Record::to("jobs").value("aborted")).await.unwrap();
+    jobs.await_figures([0, 0, 0, 1, 0]).await;
+    jobs.send(&["behind"]).await;
+    jobs.assert_nothing_is_ready().await;
+    within(transaction.abort()).await.unwrap();
+    let mut transaction = producer.begin().await.unwrap();
+    transaction.send(Record::to("jobs").value("committed")).await.unwrap();
+    within(transaction.commit()).await.unwrap();
+    for receipt in jobs.take(&["behind", "committed"]).await {
+        jobs.decide(&receipt, Verdict::Accept).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn compressed_partitions_keep_their_key_order() {
+    let jobs = Jobs::start(&[("share.ordering", "key")]).await;
+    create(&jobs.client, "more", 3, &[]).await;
+    within(jobs.client.admin().create_queue(NewQueue::new("mail").topic("more"))).await.unwrap();
+    let producer = jobs.client.producer().compression(Compression::Zstd).build().await.unwrap();
+    for (number, topic) in (0..120_u8).zip(["jobs", "more"].into_iter().cycle()) {
+        let (key, value) = ([number % 12], [number / 12; 200]);
+        drop(producer.send(Record::to(topic).key(&key).value(&value)).await.unwrap());
+    }
+    let mut finished = [0; 12];
+    while finished != [10; 12] {
+        let deliveries = within(jobs.queue.receive(5, LONG)).await.unwrap();
+        assert!(deliveries.len() <= 5);
+        for Delivery { record, receipt, .. } in deliveries {
+            let next = &mut finished[usize::from(record.key.unwrap()[0])];
+            assert_eq!(record.value.unwrap()[..], [*next; 200]);
+            *next += 1;
+            jobs.decide(&receipt, Verdict::Accept).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn large_dead_letter_loses_its_value() {
+    let jobs = Jobs::start(&[DEAD_LETTERS, COPIES]).await;
+    create(&jobs.client, "dead", 1, &[("max.message.bytes", "2000")]).await;
+    let value = "v".repeat(5_000);
+    jobs.send(&[&value]).await;
+    jobs.decide(&jobs.take(&[&value]).await[0], Verdict::Reject).await.unwrap();
+    let letter = read(&jobs.client, "dead", 1).await.remove(0);
+    assert_eq!((letter.key.as_deref(), letter.value), (Some(&b"v"[..]), None));
+    let message = letter.headers.last("__dlq.errors.message").flatten().unwrap();
+    assert!(message.ends_with(b"too large to copy)"));
+}
+
+#[tokio::test]
 async fn locks_and_receipts_survive_a_restart() {
     let mut jobs = Jobs::start(&[]).await;
     jobs.send(&["a", "b", "c"]).await;
@@ -219,9 +274,8 @@ async fn too_many_delayed_records_pause_the_scan() {
 
 #[tokio::test]
 async fn dead_letters_wait_for_their_topic() {
-    let copies = ("errors.deadletterqueue.copy.record.enable", "true");
     let limit = ("share.delivery.count.limit", "1");
-    let jobs = Jobs::start(&[DEAD_LETTERS, copies, limit, ("share.ordering", "key")]).await;
+    let jobs = Jobs::start(&[DEAD_LETTERS, COPIES, limit, ("share.ordering", "key")]).await;
     jobs.send(&["a1", "b1", "a2"]).await;
     let receipts = jobs.take(&["a1", "b1"]).await;
     jobs.acknowledge(Acknowledgement::new(&receipts[0], Verdict::Reject).reason("no address"))

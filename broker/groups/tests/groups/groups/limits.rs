@@ -2,7 +2,7 @@
 
 use thalweg_groups::{
     Answer, Commit, CommitItem, DeleteOffsets, FetchOffsets, GroupContext, GroupError,
-    GroupOptions, Heartbeat, Request,
+    GroupOptions, Heartbeat, QueueCall, QueueStart, Request, Role,
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, MemberEpoch, Offset, TopicPartition};
 
@@ -211,5 +211,23 @@ fn ended_group_can_be_deleted_for_ten_minutes() {
         tester.beat(heartbeat("a", -1)).unwrap();
         tester.wait(wait_ms);
         assert_eq!(tester.ask(Request::Delete("g".to_owned())).is_ok(), expected);
+    }
+}
+
+#[test]
+fn queues_wait_for_their_metadata_version() {
+    let mut tester = Tester::new();
+    let topic = tester.topic("t", 1);
+    let Request::Commit(offsets) = commit(&[(at(topic, 0), 0)]) else { panic!("no commit") };
+    for request in [
+        Request::StartQueue(offsets, QueueStart::Create),
+        Request::QueueHeartbeat(join("a", &["t"]), Role::ShareConsumer),
+        Request::Queue(QueueCall { group: "g".to_owned(), steps: Vec::new() }),
+    ] {
+        let round = with_context(&tester.world, tester.now, |context| {
+            tester.state.round(vec![request], &GroupContext { has_queues: false, ..*context })
+        });
+        assert_eq!(round.answers, [Err(GroupError::QueuesNeedUpgrade)]);
+        assert!(round.records.iter().all(|record| *record == thalweg_groups::Record::Barrier));
     }
 }

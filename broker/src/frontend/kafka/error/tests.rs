@@ -63,6 +63,7 @@ const NEVER_IN_FETCH: &[ErrorCode] = &[
     ErrorCode::InvalidTransactionTimeout,
     ErrorCode::UnstableOffsets,
     ErrorCode::TooManyTransactionalIds,
+    ErrorCode::LockLost,
     ErrorCode::AuthenticationRequired,
     ErrorCode::TlsRequired,
     ErrorCode::TooManyConnections,
