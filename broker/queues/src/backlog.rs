@@ -86,7 +86,7 @@ impl Backlog {
         let Some(hash) = self.entries.remove(offset).and_then(|entry| entry.hash) else { return };
         match self.keys.advance(hash) {
             Next::Record(next) => {
-                self.entries.insert(next, Entry::new(Some(hash), State::Available))
+                self.entries.insert(next, Entry::new(Some(hash), State::Available));
             }
             Next::Unknown => {
                 if planted(Defect::DropCursor) {

@@ -39,6 +39,9 @@ const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 const RENEW: i8 = 4;
 
+/// The first offset, the last offset and the types of an acknowledgement.
+type Batch<'a> = (i64, i64, &'a [i8]);
+
 /// A broker with four records in the topic `t`, and the queue `q` at their start.
 async fn start() -> Fixture {
     let fixture = Fixture::start_with(|config| config.groups.offsets_partitions = 1);
@@ -75,8 +78,8 @@ impl Member {
         self.client.call(1, &request).await
     }
 
-    fn topics(&self, batches: &[(i64, i64, &[i8])]) -> Vec<ShareTopic> {
-        let batch = |&(first, last, types): &(i64, i64, &[i8])| AcknowledgementBatch {
+    fn topics(&self, batches: &[Batch<'_>]) -> Vec<ShareTopic> {
+        let batch = |&(first, last, types): &Batch<'_>| AcknowledgementBatch {
             first_offset: Offset::new(first),
             last_offset: Offset::new(last),
             acknowledge_types: types.to_vec(),
@@ -87,11 +90,7 @@ impl Member {
         vec![ShareTopic { topic_id: self.topic, partitions: vec![partition] }]
     }
 
-    async fn fetch(
-        &mut self,
-        max_records: i32,
-        batches: &[(i64, i64, &[i8])],
-    ) -> ShareFetchResponse {
+    async fn fetch(&mut self, max_records: i32, batches: &[Batch<'_>]) -> ShareFetchResponse {
         let request = ShareFetchRequest {
             group_id: Some(self.group.to_owned()),
             member_id: Some(self.id.to_owned()),
@@ -106,11 +105,7 @@ impl Member {
     }
 
     /// The first offset, the last offset and the delivery count of each acquired range.
-    async fn acquire(
-        &mut self,
-        max_records: i32,
-        batches: &[(i64, i64, &[i8])],
-    ) -> Vec<(i64, i64, i16)> {
+    async fn acquire(&mut self, max_records: i32, batches: &[Batch<'_>]) -> Vec<(i64, i64, i16)> {
         let response = self.fetch(max_records, batches).await;
         assert_eq!(response.error_code, ErrorCode::NONE, "{response:?}");
         let partition = &response.responses[0].partitions[0];
@@ -123,7 +118,7 @@ impl Member {
     }
 
     /// The error of the request, or else of its partition.
-    async fn acknowledge(&mut self, batches: &[(i64, i64, &[i8])]) -> ErrorCode {
+    async fn acknowledge(&mut self, batches: &[Batch<'_>]) -> ErrorCode {
         let request = ShareAcknowledgeRequest {
             group_id: Some(self.group.to_owned()),
             member_id: Some(self.id.to_owned()),
@@ -209,7 +204,7 @@ async fn bad_acknowledgements_change_nothing() {
     assert_eq!(one.acquire(2, &[]).await, [(0, 1, 1)]);
     assert_eq!(two.acquire(2, &[]).await, [(2, 3, 1)]);
     let (lost, invalid) = (ErrorCode::INVALID_RECORD_STATE, ErrorCode::INVALID_REQUEST);
-    let cases: [(&[(i64, i64, &[i8])], _); 8] = [
+    let cases: [(&[Batch<'_>], _); 8] = [
         (&[(0, 2, &[ACCEPT])], lost),
         (&[(0, i64::MAX, &[ACCEPT])], lost),
         (&[(0, 0, &[ACCEPT]), (9, 9, &[ACCEPT])], lost),

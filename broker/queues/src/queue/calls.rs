@@ -30,9 +30,9 @@ impl Queue {
             for at in self.partitions().collect::<Vec<_>>() {
                 let unsaved =
                     self.slots.get_mut(&at).and_then(Slot::share).map(|it| it.skip_save(context));
-                unsaved
-                    .into_iter()
-                    .for_each(|(tickets, term)| self.grant(at, tickets, term, context));
+                if let Some((tickets, term)) = unsaved {
+                    self.grant(at, tickets, term, context);
+                }
             }
         }
         if let Some(call) = &mut self.call {
@@ -103,7 +103,7 @@ impl Queue {
                     }
                 }
                 (StepOutcome::Refused, Stage::Opening) => {
-                    self.close(id.at, context.now.plus(PAUSE))
+                    self.close(id.at, context.now.plus(PAUSE));
                 }
                 _ => self.close(id.at, context.now),
             }

@@ -224,7 +224,7 @@ impl World {
                 let is_committed = !self.fault(30);
                 self.judge.settled.extend(names.into_iter().filter(|_| is_committed));
                 self.at_leader(epoch, |queue, context| {
-                    queue.on_letters(id, is_committed && !is_lost, context)
+                    queue.on_letters(id, is_committed && !is_lost, context);
                 });
             }
         }

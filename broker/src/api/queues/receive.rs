@@ -95,7 +95,7 @@ impl Call for Receive {
 
 /// Applies the client's quota, and the broker's limits on size and time.
 fn limit(request: &mut Request, services: &Services, context: &Context) {
-    let within = context.timeout - context.timeout / 10;
+    let within = context.timeout.saturating_sub(context.timeout / 10);
     let bytes_max =
         usize::try_from(services.config.limits.fetch_bytes_max.bytes()).unwrap_or(usize::MAX);
     let bytes_max = bytes_max.min(context.fetch_allowance.unwrap_or(usize::MAX));

@@ -53,7 +53,7 @@ impl Queues {
         let worker =
             running.get(group).filter(|it| !it.is_closed()).cloned().unwrap_or_else(|| {
                 let (worker, messages) = mpsc::channel(MESSAGES_MAX);
-                Worker::spawn(Arc::clone(&self.workers), group.to_owned(), messages);
+                Worker::spawn(&self.workers, group.to_owned(), messages);
                 running.insert(group.to_owned(), worker.clone());
                 worker
             });

@@ -90,10 +90,10 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    pub(super) fn spawn(workers: Arc<Workers>, group: String, messages: mpsc::Receiver<Message>) {
+    pub(super) fn spawn(workers: &Arc<Workers>, group: String, messages: mpsc::Receiver<Message>) {
         let options = workers.executor.options();
         let worker = Self {
-            workers: Arc::clone(&workers),
+            workers: Arc::clone(workers),
             queue: Queue::new(group.clone(), uuid::Uuid::new_v4().as_u64_pair().1),
             group,
             settings: (None, Arc::default()),
