@@ -163,7 +163,7 @@ bench: release ## what this machine can do, and what a broker makes of it
 		echo; target/release/thalweg bench $$workload --embedded --record-size 1024 --duration 10s || exit 1; \
 	done
 
-bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and 40 minutes; ROWS=production takes seven
+bench-peers: ## Kafka and Thalweg in turn; needs Java, Maven, a C compiler and 40 minutes; ROWS=production takes about nine; PEER=nats or PEER=BINARY replaces Kafka
 	@benches/peers.sh
 
 bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; five minutes

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
-# Runs Kafka and Thalweg in turn on the same workloads, with one broker and with three, and prints both side by side.
+# Runs a peer and Thalweg in turn on the same workloads, with one broker and with three, and prints both side by side.
 #
-#   benches/peers.sh                   the same client drives both: librdkafka, in some rows Kafka's Java client
+#   benches/peers.sh                   against Kafka, with the same client for both: librdkafka, in some rows Java
 #   CLIENTS=own benches/peers.sh       Kafka's Java client drives Kafka, `thalweg bench` drives Thalweg
+#   PEER=nats benches/peers.sh         against NATS JetStream, each side with its own client; needs Go instead of Java
+#   PEER=PATH benches/peers.sh         against this other Thalweg binary, the baseline; only the Java rows need Java
 #   TLS=1 benches/peers.sh             librdkafka's rows with TLS, also between brokers; needs OpenSSL's headers
 #   ROWS='flushed' benches/peers.sh    the rows whose names match
-#   ROWS=production benches/peers.sh   latency at rising rates with 1,000 partitions; see peers/production.sh
+#   ROWS=production benches/peers.sh   latency and cost of a record with 1,000 partitions; see peers/production.sh
 #   THALWEG=PATH benches/peers.sh      this binary instead of a new release build
 #   RECORDS=20000 ROUND_MS=300 WARM_UPS_MAX=1 benches/peers.sh    less of everything: to see whether it works
 #
@@ -16,6 +18,20 @@
 # up for all rows but `production`, and are idle while the other side runs. Kafka runs in KRaft mode, with a heap of 1 GB for
 # each broker.
 #
+# The same for NATS: record bytes, a stream in files for each partition, the replicas, an acknowledgement that covers every
+# record, and one client process that is connected to the leaders. Flushed rows have `sync_interval: always`, for which the
+# servers are restarted. These things differ:
+#
+#   - Three NATS servers answer when two have a record. Thalweg waits for all in-sync replicas, which are three here.
+#   - NATS sends and stores each record as a message of its own. Flushed rows use atomic batches of the row's bytes, one at a
+#     time for each stream, because such a batch shares its syncs. The other rows of throughput use fast batch publishing,
+#     which streams messages and acknowledges 500 at once. Rows at a fixed rate publish asynchronously.
+#   - NATS is read by pull consumers that send no acknowledgements, as Thalweg's consumer commits no offsets.
+#   - Rows without a fair equivalent are left out: batches of 16 KB, 1,000 partitions, transactions and `production`.
+#
+# If a side does not start, or its client fails or misses the deadline of a round, the tables give the reason. The other side
+# and the other rows still run, and the exit status is 1. DEADLINE_SECONDS replaces the deadline of a little over four minutes.
+#
 # peers/rounds.sh says when brokers count as warm, and when a rate counts as sustained.
 # The tables are left in target/bench-peers/table.md, and the figures of every round in rounds.txt beside it.
 set -euo pipefail
@@ -25,15 +41,32 @@ source scripts/kafka/dump-tool/kafka.sh
 source scripts/kafka/librdkafka/build.sh
 source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
+source benches/peers/nats-broker.sh
+source benches/peers/sides.sh
 source benches/peers/clients.sh
 source benches/peers/rounds.sh
 source benches/peers/table.sh
 source benches/peers/production.sh
 
-clients=${CLIENTS:-same}
+refuse() {
+    echo "bench-peers: $1" >&2
+    exit 2
+}
+
+for setting in ROUND_MS RECORDS DEADLINE_SECONDS; do
+    [[ ${!setting:-1} =~ ^[1-9][0-9]*$ ]] || refuse "$setting is \"${!setting}\"; expected a whole number above 0"
+done
+case ${PEER:-kafka} in
+    kafka) peer=kafka clients=${CLIENTS:-same} ;;
+    nats) peer=nats clients=${CLIENTS:-own} ;;
+    *) peer=baseline clients=${CLIENTS:-same} ;;
+esac
+sides=("$peer" thalweg)
 # A producer's round ends after this time or these records of 1 KiB, whichever comes first.
 round_ms=${ROUND_MS:-2500}
 records=${RECORDS:-1500000}
+# Longer than the waits of the clients, whose own messages say more about a failure.
+deadline_seconds=${DEADLINE_SECONDS:-$((240 + round_ms / 100))}
 
 # client | kind | name | record bytes | records, or records a second | batch bytes | flushed? | partitions
 # Rows with the client `own` run only with CLIENTS=own. In rows that are flushed by `ours`, Kafka keeps its default.
@@ -64,29 +97,61 @@ three_brokers=(
     "java|transact|three brokers: transactions of ten records, Java|100|10|0|ours|2"
 )
 
-# compare <brokers> <rows>...: measures the rows that are asked for.
+# select_row <row>: sets the variables of the row, and tells whether the row is asked for and suits the peer and the clients.
+select_row() {
+    IFS='|' read -r client kind name size count batch flushed partitions <<<"$1"
+    [[ $name =~ ${ROWS:-.} ]] || return
+    case $clients/$client/$kind in same/own/* | own/java/* | own/*/transact) return 1 ;; esac
+    case $peer/$batch/$partitions in nats/16384/* | nats/*/1000) return 1 ;; esac
+    [[ -z ${TLS:-} || $client = c ]]
+}
+
+selects_production() { [[ $clients = same && production =~ ${ROWS:-.} ]]; }
+
+# Prints the client of each row that is selected.
+selected_clients() {
+    local row
+    for row in "${one_broker[@]}" "${three_brokers[@]}"; do
+        if select_row "$row"; then echo "$client"; fi
+    done
+    if selects_production; then echo c; fi
+}
+
+# compare <brokers> <rows>...: measures the rows that are selected.
 compare() {
-    local row client kind name size count batch flushed partitions
-    brokers=$1
-    shift
-    for row; do
-        IFS='|' read -r client kind name size count batch flushed partitions <<<"$row"
-        [[ $name =~ ${ROWS:-.} ]] || continue
-        case $clients/$client in same/own | own/java) continue ;; esac
-        [[ $clients = same || $kind != transact ]] || continue
-        [[ -z ${TLS:-} || $client = c ]] || continue
-        if [ ${#kafka_pids[@]} = 0 ]; then
-            start_kafka "$brokers"
-            start_thalweg "$brokers"
-            warm_ups_min=$warm_ups_of_new_brokers
-        fi
+    local brokers=$1 row side
+    for row in "${@:2}"; do
+        select_row "$row" || continue
         echo "$name"
+        failed=() warm_ups_min=1
+        for side in "${sides[@]}"; do provide_side "$side"; done
         measure_row
         add_row
-        warm_ups_min=1
     done
-    stop_thalweg
-    stop_kafka
+    discard_sides
+}
+
+# Fetches and builds only the programs that the peer and the selected rows need.
+prepare_programs() {
+    if [[ $peer = kafka || $selected = *java* ]]; then
+        if fetch_kafka; then
+            build_java_client
+        elif [ "$peer" = kafka ]; then
+            echo "bench-peers: did not run: $missing" >&2
+            exit 1
+        fi
+    fi
+    [[ $clients = own || $selected != *c* ]] || build_c_clients
+    case $peer in
+        kafka) version_of[kafka]="Kafka $kafka_version" ;;
+        nats)
+            command -v go >/dev/null || { echo "bench-peers: did not run: no go" >&2; exit 1; }
+            build_nats
+            version_of[nats]="NATS $("$nats_programs/nats-server" --version | sed 's/.* v//')"
+            ;;
+        baseline) binary_of[baseline]=$PEER version_of[baseline]="The baseline $PEER ($("$PEER" --version))" ;;
+    esac
+    binary_of[thalweg]=$thalweg version_of[thalweg]=$("$thalweg" --version)
 }
 
 # Both sides get the same certificate, and AES-128-GCM, which is Thalweg's choice and faster than Java's.
@@ -102,24 +167,31 @@ use_tls() {
     thalweg_options=(--set "tls.cert_file=$keys/127.0.0.1/broker.pem" --set "tls.ca_file=$CA_FILE")
 }
 
-[[ $clients =~ ^(same|own)$ ]] || { echo "bench-peers: CLIENTS is \"$clients\"; allowed is same or own" >&2; exit 2; }
-[[ -z ${TLS:-} || $clients = same ]] || { echo "bench-peers: TLS needs CLIENTS=same" >&2; exit 2; }
-fetch_kafka || { echo "bench-peers: did not run: $missing" >&2; exit 1; }
+[[ $clients =~ ^(same|own)$ ]] || refuse "CLIENTS is \"$clients\"; allowed is same or own"
+[[ $peer != nats || $clients = own ]] || refuse "NATS does not speak Kafka's protocol, so PEER=nats needs CLIENTS=own"
+[[ -z ${TLS:-} || $clients = same ]] || refuse "TLS needs CLIENTS=same, and a peer other than NATS"
+[[ $peer != baseline || ($PEER = */* && -f $PEER && -x $PEER) ]] ||
+    refuse "PEER is \"$PEER\"; allowed is kafka, nats, or the path of a Thalweg binary, such as ./thalweg"
+selected=$(selected_clients)
+[ -n "$selected" ] || { echo "bench-peers: no row for this peer and these clients has a name like ${ROWS:-}" >&2; exit 1; }
 [ -n "${NO_BUILD:-}${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
 thalweg=${THALWEG:-target/release/thalweg}
+if selects_production; then check_production_settings; fi
 
 results=$PWD/target/bench-peers
 mkdir -p "$results"
 : >"$results/rounds.txt"
-work=$(mktemp -d "$results/run-XXXXXX")
-trap 'stop_production; stop_thalweg; stop_kafka; rm -rf "$work"' EXIT
+# The trap has its own name for the folder, because `work` is a side's folder while that side starts.
+run_folder=$(mktemp -d "$results/run-XXXXXX")
+work=$run_folder
+trap 'work=$run_folder; stop_production_client; discard_sides; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 
 [ -z "${TLS:-}" ] || use_tls
-build_clients
+prepare_programs
 compare 1 "${one_broker[@]}"
 compare 3 "${three_brokers[@]}"
-if [[ $clients = same && production =~ ${ROWS:-.} ]]; then compare_production; fi
-[ -s "$results/rounds.txt" ] || { echo "bench-peers: no row has a name like ${ROWS:-}" >&2; exit 1; }
+if selects_production; then compare_production; fi
 echo
 cat "$results/table.md"
+[ -z "$failure_rows" ]

@@ -51,17 +51,13 @@ static long nanos(clockid_t clock) {
 
 static long now(void) { return nanos(CLOCK_MONOTONIC); }
 
+// The clock of a process counts nanoseconds, whereas /proc has only ticks of 10 ms.
 static double process_seconds(long pid) {
-    char path[64], stat[1024];
-    unsigned long user, system;
-    snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
-    FILE *file = fopen(path, "r");
-    if (!file || !fgets(stat, sizeof(stat), file))
-        fail("cannot read %s", path);
-    fclose(file);
-    if (sscanf(strrchr(stat, ')') + 2, "%*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu", &user, &system) != 2)
-        fail("unexpected format of %s", path);
-    return (double)(user + system) / (double)sysconf(_SC_CLK_TCK);
+    clockid_t clock;
+    struct timespec used;
+    if (clock_getcpuclockid((pid_t)pid, &clock) || clock_gettime(clock, &used))
+        fail("cannot read the CPU time of the broker with the process id %ld", pid);
+    return used.tv_sec + used.tv_nsec / 1e9;
 }
 
 // CPU time of all brokers. The setting `pids` separates their ids by spaces.
@@ -93,7 +89,7 @@ static double rate_since(struct usage before, long records) { return records * 1
 
 static void print_work(struct usage before, double rate, long records) {
     struct usage after = usage();
-    printf("%.1f %ld %.2f %.2f", rate, records, after.broker - before.broker, after.client - before.client);
+    printf("%.1f %ld %.6f %.6f", rate, records, after.broker - before.broker, after.client - before.client);
 }
 
 static int ascending(const void *left, const void *right) {

@@ -8,10 +8,10 @@
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of peers.sh share its variables
 
-build_clients() {
+build_java_client() { javac -nowarn -proc:none -cp "$kafka_jars/*" -d "$work/classes" benches/peers/Workload.java; }
+
+build_c_clients() {
     local program libraries=()
-    javac -nowarn -proc:none -cp "$kafka_jars/*" -d "$work/classes" benches/peers/Workload.java
-    [ "$clients" = same ] || return 0
     if [ -n "${TLS:-}" ]; then
         librdkafka+=-tls libraries=(-lssl -lcrypto)
         build_librdkafka "$librdkafka" --enable-ssl --disable-zstd
@@ -24,26 +24,33 @@ build_clients() {
     done
 }
 
-# drive kafka|thalweg
+# within_deadline <command>...: ends with 124 if the command takes too long. The command stays in the foreground, so that an
+# interrupt from the terminal reaches it.
+within_deadline() { timeout --foreground --kill-after 10 "$deadline_seconds" "$@"; }
+
+# drive <side>
 drive() {
-    local address=$kafka_address pids=${kafka_pids[*]} flushes=${flushed/ours/no} settings
-    [ "$1" = kafka ] || address=$thalweg_address pids=${thalweg_pids[*]} flushes=${flushed/ours/yes}
-    settings=("$kind" "size=$size" "records=$count" "rate=$count" "batch=$batch" "flushed=$flushes"
-        "partitions=$partitions" "millis=$round_ms" "address=$address" "pids=$pids")
-    case $clients/$1/$client in
-        own/thalweg/*) thalweg_client ;;
-        own/* | */java) java_client "${settings[@]}" ;;
-        *) "$work/workload" "${settings[@]}" ;;
+    local settings=("$kind" "size=$size" "records=$count" "rate=$count" "batch=$batch" "flushed=$(flushes "$1")"
+        "partitions=$partitions" "millis=$round_ms" "address=${address_of[$1]}" "pids=${pids_of[$1]}")
+    case $clients/${product_of[$1]}/$client in
+        own/thalweg/*) thalweg_client "$1" ;;
+        own/nats/*) within_deadline "$nats_programs/workload" "${settings[@]}" ;;
+        own/kafka/* | */java) java_client "${settings[@]}" ;;
+        *) within_deadline "$work/workload" "${settings[@]}" ;;
     esac
 }
 
 # The JVM has its default compilers, so that the client is as fast as in a service.
 java_client() {
-    java -Xmx1G -Xms1G -Dorg.slf4j.simpleLogger.defaultLogLevel=error -cp "$work/classes:$kafka_jars/*" Workload "$@"
+    [ -z "${missing:-}" ] || { echo "Kafka's Java client is missing: $missing" >&2; return 1; }
+    within_deadline java -Xmx1G -Xms1G -Dorg.slf4j.simpleLogger.defaultLogLevel=error -cp "$work/classes:$kafka_jars/*" \
+        Workload "$@"
 }
 
+# thalweg_client <side>: the client comes from the same binary as the side's brokers.
 thalweg_client() {
-    local options durability=replicated first all share latencies=
+    local options pids durability=replicated first all share latencies=
+    read -r -a pids <<<"${pids_of[$1]}"
     [ "$flushed" = no ] || durability=synced
     case $kind in
         produce) options=(produce --records "$count" --duration "${round_ms}ms" --batch-bytes "$batch") ;;
@@ -52,13 +59,17 @@ thalweg_client() {
         read) options=(end-to-end --duration "${round_ms}ms") ;;
         rate) options=(produce --rate "$count" --linger 0ms --spread record --duration "${round_ms}ms") ;;
     esac
-    first=$(ticks "${thalweg_pids[0]}") all=$(ticks "${thalweg_pids[@]}")
-    "$thalweg" bench "${options[@]}" --broker "$thalweg_address" --http "$thalweg_http" --partitions "$partitions" \
-        --record-size "$size" --durability "$durability" --no-control --data-dir "$work" --output json \
-        >"$work/report.json" || return
-    [ "$(field errors)" = 0 ] || { cat "$work/report.json" >&2; return 1; }
+    first=$(ticks "${pids[0]}") all=$(ticks "${pids[@]}")
+    within_deadline "${binary_of[$1]}" bench "${options[@]}" --broker "${address_of[$1]}" --http "${http_of[$1]%% *}" \
+        --partitions "$partitions" --record-size "$size" --durability "$durability" --no-control --data-dir "$work" \
+        --output json >"$work/report.json" || return
+    if [ "$(field errors)" != 0 ]; then
+        cat "$work/report.json" >&2
+        echo "the report has $(field errors) errors" >&2
+        return 1
+    fi
     # The report has the CPU time of the first broker. That broker's share of the whole run gives the time of all brokers.
-    first=$(($(ticks "${thalweg_pids[0]}") - first)) all=$(($(ticks "${thalweg_pids[@]}") - all))
+    first=$(($(ticks "${pids[0]}") - first)) all=$(($(ticks "${pids[@]}") - all))
     share=$(calculate "($first > 0 ? $first / $all : 1)")
     [[ $kind =~ produce|consume ]] || latencies="$(field p50) $(field p99) $(field p999)"
     echo "$(field records_per_second) $(field records) $(calculate "$(cpu_seconds broker) / $share")" \

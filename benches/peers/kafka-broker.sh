@@ -20,7 +20,7 @@ start_kafka() {
     local brokers=$1 number controller
     controller=$(free_port) kafka_address=
     for number in $(seq "$brokers"); do
-        start_kafka_broker "$number" "$controller" "$brokers"
+        start_kafka_broker "$number" "$controller" "$brokers" || return
     done
     await_kafka "$brokers"
 }
@@ -43,7 +43,7 @@ transaction.state.log.min.isr=$(($3 < 2 ? 1 : 2))
 group.initial.rebalance.delay.ms=0
 $(printf '%s\n' "${kafka_settings[@]}")
 END
-    kafka kafka.tools.StorageTool format --cluster-id dGhhbHdlZy1iZW5jaC1wZQ --config "$settings" >"$work/format.txt"
+    kafka kafka.tools.StorageTool format --cluster-id dGhhbHdlZy1iZW5jaC1wZQ --config "$settings" >"$work/format.txt" || return
     java "${kafka_options[@]}" -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$kafka_jars/*" kafka.Kafka "$settings" \
         >"$work/kafka-$1.txt" 2>&1 &
     kafka_pids+=($!)
@@ -52,11 +52,11 @@ END
 
 # await_kafka <brokers>: until a topic with a replica on each can be made.
 await_kafka() {
-    local pid
+    local pid deadline=$((SECONDS + 300))
     printf '%s\n' "${kafka_client_settings[@]}" >"$work/client.properties"
-    for _ in $(seq 120); do
+    while [ "$SECONDS" -lt "$deadline" ]; do
         for pid in "${kafka_pids[@]}"; do
-            kill -0 "$pid" 2>/dev/null || { echo "Kafka ended:"; tail -n 20 "$work"/kafka-*.txt; exit 1; }
+            kill -0 "$pid" 2>/dev/null || { echo "Kafka ended:"; tail -n 20 "$work"/kafka-*.txt; return 1; }
         done
         if kafka org.apache.kafka.tools.TopicCommand --bootstrap-server "$kafka_address" \
             --command-config "$work/client.properties" --create --topic ready --replication-factor "$1" >/dev/null 2>&1; then
@@ -66,7 +66,7 @@ await_kafka() {
     done
     echo "Kafka does not answer:"
     tail -n 20 "$work"/kafka-*.txt
-    exit 1
+    return 1
 }
 
 # Ends them by their own ids.

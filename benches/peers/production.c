@@ -2,14 +2,21 @@
 //
 //   production <settings, as name=value>
 //
-// Creates the topics, connects, and prints `ready`. Then each line of input, `<records a second> <milliseconds>`, starts a round
-// with the same clients, which ends with a line of figures as clients.sh describes it. Latency counts from the time at which a
-// record was due until a consumer has it, once for each group.
+// Creates the topics, connects, and prints `ready`. Then each line of input starts a round with the same clients, which ends with
+// a line of output:
+//
+//   time <records a second> <milliseconds>    the figures as clients.sh describes them, and then the records and the brokers' CPU
+//                                             seconds of the whole round, until the groups have read its last record
+//   count <records a second> <milliseconds>   the brokers' system calls, context switches, and calls of fsync and fdatasync for
+//                                             one record; or `-` and the reason why they cannot be counted
+//
+// Latency counts from the time at which a record was due until a consumer has it, once for each group.
 //
 // The partitions belong to several topics, and a producer writes to one topic, as a service does. That also keeps the client
 // cheap: librdkafka visits all partitions of a producer whenever it sends.
 
 #include "client.h"
+#include "counters.h"
 
 #define SECOND 1000000000L
 // Sleep at least this long, so that the schedule costs little at high rates. The delay counts as latency.
@@ -134,29 +141,50 @@ static void drain(void) {
         fail("%d groups have read %ld records, but %ld were sent", group_count, arrivals(), sent);
 }
 
-// Each record goes to a random producer and partition, as records with keys do. A lead-in of a tenth of the round is not
-// measured. The achieved rate counts the records that arrive while the measured records are sent.
-static void run_round(long rate, long millis) {
-    long measured = rate * millis / 1000, lead_in = measured / 10, started = now(), arrived_before = 0;
-    struct usage before = {0};
-    latency_count = 0;
-    for (long index = 0; index < lead_in + measured; index++) {
+// Sends the records from `first` until before `end` of a round, each when it is due. Each record goes to a random producer and
+// partition, as records with keys do.
+static void send_at_rate(long started, long rate, long first, long end, int is_measured) {
+    for (long index = first; index < end; index++) {
         long due = started + index * SECOND / rate, early = due - now();
         if (early > 0)
             usleep((early > SLEEP_NANOS_MIN ? early : SLEEP_NANOS_MIN) / 1000 + 1);
-        if (index == lead_in) {
-            before = usage();
-            arrived_before = arrivals();
-        }
-        send_record(random() % producer_count, random() % (partitions / topic_count), (struct stamp){due, index >= lead_in});
+        send_record(random() % producer_count, random() % (partitions / topic_count), (struct stamp){due, is_measured});
     }
+}
+
+// A lead-in of a tenth of the round has no latencies. The achieved rate counts the records that arrive while the measured records
+// are sent.
+static void time_round(long rate, long measured) {
+    double seconds_before = broker_seconds();
+    long lead_in = measured / 10, started = now();
+    latency_count = 0;
+    send_at_rate(started, rate, 0, lead_in, 0);
+    struct usage before = usage();
+    long arrived_before = arrivals();
+    send_at_rate(started, rate, lead_in, lead_in + measured, 1);
     print_work(before, rate_since(before, arrivals() - arrived_before) / group_count, measured);
     drain();
+    double seconds = broker_seconds() - seconds_before;
     print_latencies();
-    putchar('\n');
+    printf(" %ld %.6f\n", lead_in + measured, seconds);
+}
+
+static void count_round(long rate, long records) {
+    if (!open_counters())
+        return;
+    struct counts before = read_counters();
+    send_at_rate(now(), rate, 0, records, 0);
+    drain();
+    struct counts after = read_counters();
+    close_counters();
+    double each[EVENT_COUNT];
+    for (enum event event = 0; event < EVENT_COUNT; event++)
+        each[event] = (double)(after.of[event] - before.of[event]) / records;
+    printf("%.1f %.1f %.2f\n", each[SYSTEM_CALLS], each[CONTEXT_SWITCHES], each[FSYNCS] + each[FDATASYNCS]);
 }
 
 int main(int count, char **args) {
+    char command[8];
     long rate, millis;
     if (count < 2)
         fail("usage: production NAME=VALUE...");
@@ -174,8 +202,13 @@ int main(int count, char **args) {
             send_record(producer, partition, (struct stamp){0, 0});
     drain();
     puts("ready");
-    while (scanf("%ld %ld", &rate, &millis) == 2)
-        run_round(rate, millis);
+    while (scanf("%7s %ld %ld", command, &rate, &millis) == 3) {
+        long records = rate * millis < 1000 ? 1 : rate * millis / 1000;
+        if (!strcmp(command, "count"))
+            count_round(rate, records);
+        else
+            time_round(rate, records);
+    }
     // The brokers are discarded, so the clients need no orderly end.
     _exit(0);
 }

@@ -6,14 +6,28 @@
 #
 # Brokers with so many replicas are never quite idle, so only one side is up at a time. After the warm-up the rate doubles until
 # it is not sustained, or two rates in a row have a p99 of ten times the limit. Two more rounds then narrow down the highest
-# rate with a p99 below the limit, to within a fifth.
+# rate with a p99 below the limit, to within a fifth. A side whose client fails keeps the figures of its earlier rates.
+#
+# A second table has the cost of one record: the work of all three brokers in a whole round, background work included, divided
+# by the records of that round. Metrics and counters are read only before and after a round.
+#
+#   requests          thalweg_requests_total: from clients and between brokers; only for Thalweg
+#   syncs             thalweg_syncs_total: group commits; only for Thalweg
+#   fsync calls       fsync and fdatasync, which also covers the write-back and the metadata
+#   system calls      all calls of all threads
+#   context switches  voluntary and involuntary
+#   CPU               user and system time, from the CPU clocks of the processes
+#
+# The fsync calls, system calls and context switches come from the kernel's performance events, which need root. Counting them
+# slows the brokers, so each rate has a second round for these three counts, of half the length; see counters.h.
 #
 #   RATES='500 1000'    exactly these records a second
 #   ROUND_MS=8000       the measured time at each rate
 #   WARM_UPS_MAX=20     Kafka's rounds of warm-up, of five seconds each; Thalweg, which compiles nothing, gets five
-#   SIDES=thalweg       only this side
+#   SIDES=thalweg       only this side: thalweg, kafka or baseline
+#   COUNTS=no           without the second round at each rate
 #
-# Leaves production.svg beside the tables, and its data in production-kafka.json and production-thalweg.json.
+# Leaves production.svg beside the tables, and its data in production-<side>.json.
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of peers.sh share its variables
 
@@ -22,58 +36,80 @@ production_round_ms=${ROUND_MS:-8000}
 p99_limit_ms=50 first_rate=125 last_rate=256000 warm_up_rate=2000
 production_pid='' compilers=()
 
-# start_production kafka|thalweg: starts the brokers and the client.
+# start_production <side>: starts the brokers and the client.
 start_production() {
-    local address pids flushes=no kafka_settings=("${kafka_settings[@]}" offsets.topic.replication.factor=3)
+    local kafka_settings=("${kafka_settings[@]}" offsets.topic.replication.factor=3)
     # The later options win. The compilers' threads have to stay the same, because their time is measured.
     local kafka_options=("${kafka_options[@]}" -Xmx2G -Xms2G -XX:-UseDynamicNumberOfCompilerThreads)
     sync -f "$work"
-    "start_$1" 3
-    if [ "$1" = kafka ]; then
-        address=$kafka_address pids=${kafka_pids[*]}
-    else
-        address=$thalweg_address pids=${thalweg_pids[*]} flushes=yes
-    fi
-    coproc production_client {
-        exec "$work/production" "${production_shape[@]}" "flushed=$flushes" "address=$address" "pids=$pids" 2>"$work/client.txt"
-    }
+    provide_side "$1"
+    if has_failed "$1"; then return 1; fi
+    mkfifo "$work/$1/"{commands,figures}
+    "$work/production" "${production_shape[@]}" "flushed=$(flushes "$1")" "address=${address_of[$1]}" \
+        "pids=${pids_of[$1]}" <"$work/$1/commands" >"$work/$1/figures" 2>"$work/client.txt" &
     production_pid=$!
-    read_figures "$1"
+    # The pipe of commands is open for reading too, so that a command to a client that has ended raises no SIGPIPE.
+    exec {to_client}<>"$work/$1/commands" {from_client}<"$work/$1/figures"
+    read_figures "$1" start
 }
 
-# Kills the brokers: an orderly shutdown would move leaders and sync thousands of logs that are deleted next.
-stop_production() {
+stop_production_client() {
     [ -n "$production_pid" ] || return 0
-    local pids=("$production_pid" "${kafka_pids[@]}" "${thalweg_pids[@]}")
-    { kill -KILL "${pids[@]}"; wait "${pids[@]}"; } 2>/dev/null || true
-    production_pid='' kafka_pids=() thalweg_pids=()
-    rm -rf "$work"/{kafka,thalweg}-?
+    kill_children "$production_pid"
+    production_pid=''
+    exec {to_client}>&- {from_client}<&-
 }
 
-# read_figures kafka|thalweg: sets `figures` to the client's next line.
+# read_figures <side> <round>: sets `figures` to the client's next line, or fails the side.
 read_figures() {
-    read -r -u "${production_client[0]:-}" figures 2>/dev/null && return
-    echo "the client of $1 failed in the row \"production\":" >&2
-    tail -n 20 "$work/client.txt" >&2
-    exit 1
+    local status=0
+    read -r -t "$deadline_seconds" -u "$from_client" figures || status=$?
+    [ "$status" != 0 ] || return 0
+    # `read` ends with a status above 128 at the deadline, and with 1 when the client has ended.
+    if [ "$status" -gt 128 ]; then
+        status=124
+    else
+        status=0
+        wait "$production_pid" 2>/dev/null || status=$?
+    fi
+    stop_production_client
+    fail_client "$1" "$2" "$status"
+    return 1
 }
 
-# Sets `compilers` to the folders in /proc of the threads that compile Kafka's code.
+# find_compilers <side>: sets `compilers` to the folders in /proc of the threads that compile Kafka's code.
 find_compilers() {
     local pid
-    mapfile -t compilers < <(for pid in "${kafka_pids[@]}"; do
+    mapfile -t compilers < <(for pid in ${pids_of[$1]}; do
         grep -ls '^C[12] Compiler' /proc/"$pid"/task/*/comm | sed 's|^/proc/||; s|/comm$||' || true
     done)
 }
 
+# read_metrics <side>: prints the requests and the syncs of all brokers until now, or `- -` unless every broker tells them.
+read_metrics() {
+    local http
+    for http in ${http_of[$1]}; do
+        curl --silent --fail --max-time 10 --noproxy '*' "http://$http/metrics" || printf '\nunreadable\n'
+    done | awk '
+        /^thalweg_requests_total[{ ]/ { requests += $NF }
+        /^thalweg_syncs_total[{ ]/ { syncs += $NF }
+        /^unreadable$/ { is_incomplete = 1 }
+        END { if (is_incomplete || !requests) print "- -"; else printf "%.0f %.0f\n", requests, syncs }'
+}
+
+# metrics_since <side> <earlier line of read_metrics>
+metrics_since() {
+    echo "$2 $(read_metrics "$1")" | awk '{ if (/-/) print "- -"; else printf "%.0f %.0f\n", $3 - $1, $4 - $2 }'
+}
+
 compiler_ticks() { { ticks "${compilers[@]}" 2>/dev/null || true; } | awk '{ print $1 + 0 }'; }
 
-# offer kafka|thalweg <label> <records a second> <milliseconds>: one round. Sets `figures`, and `compiling` in cores.
+# offer <side> <label> <records a second> <milliseconds>: one round. Sets `figures`, and `compiling` in cores.
 offer() {
     local before began=$EPOCHREALTIME
     before=$(compiler_ticks)
-    [ -z "${production_client[1]:-}" ] || echo "$3 $4" >&"${production_client[1]}"
-    read_figures "$1"
+    echo "time $3 $4" >&"$to_client"
+    read_figures "$1" "$2 at $3 records/s" || return
     compiling=$(calculate "($(compiler_ticks) - $before) / $(getconf CLK_TCK) / ($EPOCHREALTIME - $began)")
     echo "production, $2 at $3 | $1 | $figures" >>"$results/rounds.txt"
     awk -v round="$1, $2 at $3" -v compiling="$compiling" '{
@@ -81,28 +117,48 @@ offer() {
         printf (compiling > 0 ? ", %.2f cores compiling\n" : "\n"), compiling }' <<<"$figures"
 }
 
-# warm_up_production kafka|thalweg: among hundreds of busy threads on few cores, the compilers of a JVM hardly run. So they have
+# warm_up_production <side>: among hundreds of busy threads on few cores, the compilers of a JVM hardly run. So they have
 # priority during the warm-up, if this user may give it.
 warm_up_production() {
     local count=${WARM_UPS_MAX:-20}
     [ "$1" = kafka ] || count=$((count < 5 ? count : 5))
-    find_compilers
+    find_compilers "$1"
     if [ "$1" = kafka ] && ! renice --priority -15 --pid "${compilers[@]##*/}" >/dev/null 2>&1; then
         remarks+="- production: the JVM's compilers got no priority for the warm-up; run as root, or raise WARM_UPS_MAX."$'\n'
     fi
     for _ in $(seq "$count"); do
-        offer "$1" warm-up "$warm_up_rate" 4500
+        offer "$1" warm-up "$warm_up_rate" 4500 || return
     done
     renice --priority "$(nice)" --pid "${compilers[@]##*/}" >/dev/null 2>&1 || true
     sync -f "$work"
 }
 
-# measure_rate kafka|thalweg <records a second>: sets `verdict` to within, above, far-above or overloaded.
+# count_events <side> <records a second>: sets `events` to the three counts of the kernel for one record, or to `- - -`.
+count_events() {
+    local figures remark
+    events='- - -'
+    [ "${COUNTS:-yes}" = yes ] || return 0
+    echo "count $2 $((production_round_ms / 2))" >&"$to_client"
+    read_figures "$1" "counting at $2 records/s" || return
+    echo "production, counting at $2 | $1 | $figures" >>"$results/rounds.txt"
+    if [[ $figures = -* ]]; then
+        remark="- production: the kernel's counts need root and tracefs: ${figures#- }."$'\n'
+        [[ $remarks = *"$remark"* ]] || remarks+=$remark
+    else
+        events=$figures
+    fi
+}
+
+# measure_rate <side> <records a second>: sets `verdict` to within, above, far-above or overloaded.
 measure_rate() {
-    local achieved p50 p99
-    offer "$1" round "$2" "$production_round_ms"
+    local achieved p50 p99 metrics events
+    metrics=$(read_metrics "$1")
+    offer "$1" round "$2" "$production_round_ms" || return
+    metrics=$(metrics_since "$1" "$metrics")
+    # The figures of the timed round stay valid if the client fails while it counts.
+    count_events "$1" "$2" || true
     read -r achieved _ _ _ p50 p99 _ <<<"$figures"
-    echo "${1^} $2 $figures $compiling" >>"$work/production.txt"
+    echo "${name_of[$1]} $2 $figures $metrics $events $compiling" >>"$work/production.txt"
     printf '{"settings":{"rate":%s},"records_per_second":%s,"latency_us":{"p50":%s,"p99":%s},"latency_of":"%s"}\n' \
         "$2" "$achieved" "$p50" "$p99" "from the time at which a record is due until a consumer has it" \
         >>"$results/production-$1.json"
@@ -115,13 +171,14 @@ measure_rate() {
     else
         verdict=far-above
     fi
+    ! has_failed "$1"
 }
 
-# search_rates kafka|thalweg
+# search_rates <side>
 search_rates() {
     local rate percent highest=0 previous=''
     for ((rate = first_rate; rate <= last_rate; rate *= 2)); do
-        measure_rate "$1" "$rate"
+        measure_rate "$1" "$rate" || return
         case $previous/$verdict in
             */within) highest=$rate ;;
             */overloaded | far-above/far-above) break ;;
@@ -131,45 +188,81 @@ search_rates() {
     [ "$highest" != 0 ] || return 0
     # Keep the after-effects of the highest rate out of the next round.
     sync -f "$work"
-    offer "$1" recovery "$highest" "$production_round_ms"
+    offer "$1" recovery "$highest" "$production_round_ms" || return
     for percent in 140 120; do
         rate=$((highest * percent / 100))
-        measure_rate "$1" "$rate"
+        measure_rate "$1" "$rate" || return
         [ "$verdict" != within ] || highest=$rate
     done
 }
 
-# report_production <series of the plot>...
-report_production() {
+# measure_production <side>: stops at the first failure.
+measure_production() {
+    local rate
+    start_production "$1" && warm_up_production "$1" || return
+    for rate in ${RATES:-}; do measure_rate "$1" "$rate" || return; done
+    [ -n "${RATES:-}" ] || search_rates "$1"
+}
+
+# A line of production.txt has the side (1), the offered rate (2), and the figures of the measured part (3 to 9). The records,
+# CPU seconds, requests and syncs of the whole round follow (10 to 13), then the system calls, context switches and fsync calls
+# for one record (14 to 16), and last the cores that were compiling (17).
+production_lines() { sort -k 1,1 -k 2,2n "$work/production.txt"; }
+
+report_latencies() {
     echo "| production | offered, records/s | achieved, records/s | p50, ms | p99, ms | p99.9, ms | brokers' cores | of these, compiling | client's cores |"
     echo "|---|--:|--:|--:|--:|--:|--:|--:|--:|"
-    sort -k 1,1 -k 2,2n "$work/production.txt" | awk '{
+    production_lines | awk '{
         seconds = $4 / $2
         printf "| %s | %d | %.0f | %.1f | %.1f | %.1f | %.2f | %.2f | %.2f |\n",
-            $1, $2, $3, $7 / 1000, $8 / 1000, $9 / 1000, $5 / seconds, $10, $6 / seconds }'
+            $1, $2, $3, $7 / 1000, $8 / 1000, $9 / 1000, $5 / seconds, $17, $6 / seconds }'
+}
+
+report_costs() {
+    echo "| one record of production | offered, records/s | requests | syncs | fsync calls | system calls | context switches | brokers' CPU, µs |"
+    echo "|---|--:|--:|--:|--:|--:|--:|--:|"
+    production_lines | awk '
+        function shown(count) { return count == "-" ? "not counted" : count }
+        function each(count) { return shown(count == "-" ? count : sprintf("%.2f", count / $10)) }
+        { printf "| %s | %d | %s | %s | %s | %s | %s | %.0f |\n",
+            $1, $2, each($12), each($13), shown($16), shown($14), shown($15), $11 * 1e6 / $10 }'
+    printf '\n%s\n' "Requests, also between brokers, and syncs (group commits) come from Thalweg's metrics."
+}
+
+# report_production <series of the plot>...
+report_production() {
+    report_latencies
+    echo
+    report_costs
     printf '\nThe highest rates, from one round of %s ms at each rate; the plot is production.svg:\n\n' "$production_round_ms"
     "$thalweg" bench plot "$@" --p99-below "${p99_limit_ms}ms" --to "$results/production.svg" \
-        --title "Three brokers, 1,000 partitions, 201 producer connections, records of 1 KiB" | sed '1,/^$/d; s/^/- /'
+        --title "Three brokers, 1,000 partitions, 201 producer connections, records of 1 KiB" 2>"$work/plot.txt" |
+        sed '1,/^$/d; s/^/- /' || echo "- The plot failed: $(last_message "$work/plot.txt")"
+}
+
+check_production_settings() {
+    "$thalweg" bench plot --help >/dev/null 2>&1 || refuse "$thalweg lacks \`bench plot\`"
+    [[ ${SIDES:-} =~ ^($peer|thalweg)?$ ]] || refuse "SIDES is \"$SIDES\"; allowed is $peer or thalweg"
+    [[ ${RATES:-} =~ ^([1-9][0-9]*\ *)*$ ]] || refuse "RATES is \"$RATES\"; write it as '500 1000'"
+    [[ ${COUNTS:-yes} =~ ^(yes|no)$ ]] || refuse "COUNTS is \"$COUNTS\"; allowed is yes or no"
 }
 
 compare_production() {
-    local side rate figures compiling verdict series=()
-    local -A names=([kafka]="Kafka $kafka_version (not synced)" [thalweg]="Thalweg (synced)")
-    "$thalweg" bench plot --help >/dev/null 2>&1 || { echo "bench-peers: $thalweg lacks \`bench plot\`" >&2; exit 2; }
-    [[ ${SIDES:-} =~ ^(kafka|thalweg)?$ ]] || { echo "bench-peers: SIDES is \"$SIDES\"; allowed is kafka or thalweg" >&2; exit 2; }
-    [[ ${RATES:-} =~ ^([1-9][0-9]*\ *)*$ ]] || { echo "bench-peers: RATES is \"$RATES\"; write it as '500 1000'" >&2; exit 2; }
-    # The client has a socket and a pipe for each connection.
+    local name=production brokers=3 flushed=ours side label figures compiling verdict series=()
+    # The client has a socket and a pipe for each connection, and counters for each thread of the brokers.
     ulimit -Sn "$(ulimit -Hn)"
     echo production
-    for side in ${SIDES:-kafka thalweg}; do
+    failed=()
+    rm -f "$results/production.svg"
+    for side in ${SIDES:-${sides[*]}}; do
         : >"$results/production-$side.json"
-        start_production "$side"
-        warm_up_production "$side"
-        for rate in ${RATES:-}; do measure_rate "$side" "$rate"; done
-        [ -n "${RATES:-}" ] || search_rates "$side"
-        stop_production
-        series+=("${names[$side]}=${results#"$PWD"/}/production-$side.json")
+        measure_production "$side" || has_failed "$side"
+        stop_production_client
+        discard_side "$side"
+        label="${name_of[$side]} (synced)"
+        is_thalweg "$side" || label="${version_of[$side]} (not synced)"
+        [ ! -s "$results/production-$side.json" ] || series+=("$label=${results#"$PWD"/}/production-$side.json")
     done
-    production_table=$(report_production "${series[@]}")
+    [ ${#series[@]} = 0 ] || production_table=$(report_production "${series[@]}")
     write_tables >"$results/table.md"
 }

@@ -1,4 +1,4 @@
-# Repeats the current row on Kafka and Thalweg in turn, until both are warm. To be sourced.
+# Repeats the current row on the peer and Thalweg in turn, until both are warm. To be sourced.
 #
 # A JVM needs many seconds of a workload to compile it, and is several times slower until then. So rounds are judged by
 # their throughput, or by their median latency. A side is warm as soon as its last three rounds
@@ -12,6 +12,8 @@
 # Latencies at a fixed rate only mean something while no backlog grows. A side sustains the rate if, in the median of its
 # warm rounds, 95 % of the offered records are acknowledged within the round, and half of them within 0.5 s. Otherwise the
 # row is repeated on both sides at half the rate.
+#
+# If a side fails in a round, the other side finishes the row alone.
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of peers.sh share its variables
 
@@ -25,42 +27,48 @@ declare -A rounds is_warm
 
 calculate() { awk "BEGIN { print ($1) }"; }
 
-# median kafka|thalweg <expression of awk over a round's line>: of the last three rounds.
+# median <side> <expression of awk over a round's line>: of the last three rounds.
 median() {
     printf %s "${rounds[$1]}" | tail -n 3 | awk "{ printf \"%f\\n\", $2 }" | sort -g | sed -n 2p
 }
 
-# Starts each round alike: without the logs of the round before, without pending writes to the disk, and with memory that
-# was just in use, which a virtual machine gets faster than new memory.
-settle() {
-    local bytes=$((256 << 20)) deadline=$((SECONDS + 120))
-    while [ -n "$(find "$work"/{kafka,thalweg}-? -type d \( -name 'bench-*' -o -name '*.deleted' \) -print -quit 2>/dev/null)" ]; do
-        [ "$SECONDS" -lt "$deadline" ] || { echo "the logs of a deleted topic are still in $work" >&2; exit 1; }
+# await_deletion <side>: until the logs of the round's topic are gone, so that their deletion does not slow the next round.
+await_deletion() {
+    local deadline=$((SECONDS + 120)) logs=(-name 'bench-*' -o -name '.bench-*' -o -name '*.deleted')
+    while [ -n "$(find "$work/$1" -type d \( "${logs[@]}" \) -print -quit 2>/dev/null)" ]; do
+        [ "$SECONDS" -lt "$deadline" ] || return 1
         sleep 0.1
     done
+}
+
+# Starts each round alike: without pending writes to the disk, and with memory that was just in use, which a virtual machine
+# gets faster than new memory.
+settle() {
+    local bytes=$((256 << 20))
     [[ ! $kind =~ produce|consume ]] || bytes=$((size * count * brokers * 5 / 4))
     sync -f "$work"
     dd if=/dev/zero of="$work/warm" bs=256K count=$((bytes / 262144)) status=none
     rm "$work/warm"
 }
 
-# run_round kafka|thalweg
+# run_round <side> <number>
 run_round() {
-    local figures
+    local figures status=0
     settle
-    figures=$(drive "$1" 2>"$work/client.txt") || {
-        echo "the client of $1 failed in the row \"$name\":" >&2
-        tail -n 20 "$work/client.txt" >&2
-        exit 1
-    }
+    figures=$(drive "$1" 2>"$work/client.txt") || status=$?
+    if [[ $status != 0 || ! $figures =~ ^[0-9.e+-]+(\ +[0-9.e+-]+){3,}\ *$ ]]; then
+        fail_client "$1" "round $2" "$status"
+        return
+    fi
     rounds[$1]+=$figures$'\n'
     echo "$name | $1 | $figures" >>"$results/rounds.txt"
     awk -v side="$1" -v size="$size" '
         NF == 4 { printf "  %s: %.0f MB/s\n", side, $1 * size / 1e6 }
         NF > 4 { printf "  %s: %.0f records/s, p50 %.0f µs, p99 %.0f µs\n", side, $1, $5, $6 }' <<<"$figures"
+    await_deletion "$1" || fail_side "$1" "round $2: the logs of the deleted topic were still there after two minutes"
 }
 
-# has_settled kafka|thalweg: whether the last three rounds agree, or no longer improve.
+# has_settled <side>: whether the last three rounds agree, or no longer improve.
 has_settled() {
     printf %s "${rounds[$1]}" | awk '
         function min(a, b) { return a < b ? a : b }
@@ -77,21 +85,31 @@ has_settled() {
 
 # Sets `rounds`, `is_warm` and `warm_ups`.
 run_until_warm() {
-    local round side
-    rounds=([kafka]="" [thalweg]="") is_warm=([kafka]=no [thalweg]=no)
+    local round side is_done
+    rounds=([$peer]="" [thalweg]="") is_warm=([$peer]=no [thalweg]=no)
     for round in $(seq $((warm_ups_max + 3))); do
-        warm_ups=$((round - 3))
-        for side in kafka thalweg; do
-            run_round "$side"
+        warm_ups=$((round - 3)) is_done=yes
+        for side in "${sides[@]}"; do
+            has_failed "$side" || run_round "$side" "$round"
+            if has_failed "$side"; then continue; fi
             if [ "$warm_ups" -ge "$warm_ups_min" ] && has_settled "$side"; then is_warm[$side]=yes; fi
+            [ "${is_warm[$side]}" = yes ] || is_done=no
         done
-        [ "${is_warm[kafka]}/${is_warm[thalweg]}" != yes/yes ] || return 0
+        [ "$is_done" = no ] || return 0
     done
 }
 
-# sustains kafka|thalweg
+# sustains <side>
 sustains() {
     [ "$(calculate "$(median "$1" "\$1") >= 0.95 * $count && $(median "$1" "\$5") <= 500000")" = 1 ]
+}
+
+# A side that has failed does not count.
+all_sustain() {
+    local side
+    for side in "${sides[@]}"; do
+        has_failed "$side" || sustains "$side" || return
+    done
 }
 
 # Lowers `count` to the rate of the last rounds.
@@ -99,7 +117,7 @@ measure_row() {
     run_until_warm
     [ "$kind" = rate ] || return 0
     for _ in $(seq "$halvings_max"); do
-        if sustains kafka && sustains thalweg; then return; fi
+        if all_sustain; then return; fi
         echo "  $count records/s are not sustained by both; again at half the rate"
         count=$((count / 2)) warm_ups_min=1
         run_until_warm

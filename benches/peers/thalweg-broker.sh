@@ -13,7 +13,7 @@ start_thalweg() {
         thalweg_http_addresses[number]=127.0.0.1:$(free_port)
         thalweg_address+=${thalweg_address:+,}${thalweg_addresses[number]}
         rm -f "$work/thalweg-$number.txt"
-        start_thalweg_broker "$number"
+        start_thalweg_broker "$number" || return
     done
     thalweg_http=${thalweg_http_addresses[1]}
 }
@@ -30,14 +30,15 @@ start_thalweg_broker() {
 
 # await_thalweg <number> <HTTP address>: until the broker is ready.
 await_thalweg() {
-    for _ in $(seq 600); do
+    local deadline=$((SECONDS + 120))
+    while [ "$SECONDS" -lt "$deadline" ]; do
         curl --silent --fail --max-time 5 --noproxy '*' "http://$2/readyz" >/dev/null && return
         kill -0 "${thalweg_pids[$1 - 1]}" 2>/dev/null || break
         sleep 0.1
     done
     echo "Thalweg's broker $1 does not become ready:" >&2
     tail -n 20 "$work/thalweg-$1.txt" >&2
-    exit 1
+    return 1
 }
 
 stop_thalweg() {
