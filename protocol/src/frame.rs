@@ -4,7 +4,7 @@
 //! Owns the receive buffer and its limit, the length prefix, and the detection of a connection's
 //! protocol. Never reads a socket: callers read into [`FrameReader::buffer`]. Invariants: a length
 //! above the limit is refused before memory is allocated for it; at most [`GROWTH_BYTES_MAX`] are
-//! allocated in advance of received bytes.
+//! allocated in advance of received bytes, unless the caller asks for more.
 //!
 //! ```
 //! use thalweg_protocol::frame::FrameReader;
@@ -75,12 +75,20 @@ pub struct FrameReader {
     spares: Option<Spares>,
     /// Whether the buffer was allocated for a whole large frame.
     is_large: bool,
+    /// Whether the last frame was larger than one read. The next frame is then likely to need a buffer of its own, too.
+    follows_large: bool,
 }
 
 impl FrameReader {
     /// Accepts frames of up to `bytes_max` bytes after the length. Allocates nothing yet.
     pub fn new(bytes_max: usize) -> Self {
-        Self { buffer: BytesMut::new(), bytes_max, spares: None, is_large: false }
+        Self {
+            buffer: BytesMut::new(),
+            bytes_max,
+            spares: None,
+            is_large: false,
+            follows_large: false,
+        }
     }
 
     /// Trusts the peer to send what it announces: memory for a large frame is allocated at once, or
@@ -118,6 +126,17 @@ impl FrameReader {
         &mut self.buffer
     }
 
+    /// Allocates the rest of the announced frame at once, so that its bytes are not copied while they
+    /// arrive. For callers that limit the memory of all their frames themselves.
+    pub fn reserve_frame(&mut self) {
+        let missing_bytes = self.announced().map_or(0, |length| self.missing_bytes(length));
+        let whole_bytes = self.buffer.len() + missing_bytes;
+        if whole_bytes > READ_BYTES.max(self.buffer.capacity()) {
+            let start = std::mem::replace(&mut self.buffer, BytesMut::with_capacity(whole_bytes));
+            self.buffer.extend_from_slice(&start);
+        }
+    }
+
     /// Allocates the rest of a large frame, if the peer is trusted.
     fn reserve_whole_frame(&mut self) {
         let missing_bytes = self.announced().map_or(0, |length| self.missing_bytes(length));
@@ -144,8 +163,12 @@ impl FrameReader {
         match self.announced().map(|length| self.missing_bytes(length)) {
             Some(missing_bytes @ 1..) => BufferGrowth {
                 enough_bytes: missing_bytes.min(read_bytes),
-                wanted_bytes: missing_bytes.min(GROWTH_BYTES_MAX),
+                wanted_bytes: missing_bytes.clamp(read_bytes, GROWTH_BYTES_MAX),
             },
+            // Read little, because the start of a large frame has to be copied.
+            _ if self.follows_large && self.spares.is_none() => {
+                BufferGrowth { enough_bytes: LENGTH_BYTES, wanted_bytes: FIRST_READ_BYTES }
+            }
             // The last quarter of a buffer is used before the next one is allocated, because the
             // start of an incomplete frame has to be copied.
             _ => BufferGrowth { enough_bytes: read_bytes / 4, wanted_bytes: read_bytes },
@@ -171,6 +194,7 @@ impl FrameReader {
         if self.buffer.len() - LENGTH_BYTES < length {
             return Ok(None);
         }
+        self.follows_large = length > READ_BYTES;
         let mut frame = self.buffer.split_to(LENGTH_BYTES + length);
         Ok(Some(frame.split_off(LENGTH_BYTES).freeze()))
     }

@@ -234,3 +234,32 @@ fn small_frames_free_buffers_of_large_ones() {
     }
     assert_eq!(frames.spares.as_ref().map(Spares::count), Some(0));
 }
+
+#[test]
+fn reserved_frame_is_not_moved_while_it_arrives() {
+    let stream = prefixed(&vec![7; 3_000_000]);
+    let mut frames = FrameReader::new(4_000_000);
+    for copied_bytes_max in [READ_BYTES, FIRST_READ_BYTES] {
+        let first_bytes = frames.buffer().capacity();
+        assert!(first_bytes <= copied_bytes_max, "{first_bytes}");
+        let (first, rest) = stream.split_at(first_bytes);
+        frames.buffer().extend_from_slice(first);
+        frames.reserve_frame();
+        let start = frames.peek()[LENGTH_BYTES..].as_ptr();
+        for piece in rest.chunks(50_000) {
+            frames.reserve_frame();
+            frames.buffer().extend_from_slice(piece);
+        }
+        let frame = frames.next_frame().unwrap().unwrap();
+        assert_eq!((frame.as_ptr(), frame.len()), (start, 3_000_000));
+        frames.release();
+    }
+}
+
+#[test]
+fn frame_above_the_limit_is_not_reserved() {
+    let mut frames = FrameReader::new(100_000);
+    frames.buffer().extend_from_slice(&100_001_u32.to_be_bytes());
+    frames.reserve_frame();
+    assert!(frames.buffer().capacity() <= READ_BYTES);
+}
