@@ -30,12 +30,12 @@ use super::limits::JournalLimits;
 /// The most free files that are kept ready.
 const SPARE_FILES_MAX: usize = 8;
 
-/// The pause between two write-backs while the journal is nearly empty. It leaves the disk to the frames.
-const PAUSE: Duration = Duration::from_millis(20);
+/// The pause between two write-backs while the journal is nearly empty. A write-back costs as much as several frames.
+const PAUSE: Duration = Duration::from_millis(300);
 
 /// Bounds of a pass over all waiting logs, and so of the lag of their recovery points.
 const PASS_MIN: Duration = Duration::from_millis(500);
-const PASS_MAX: Duration = Duration::from_secs(30);
+const PASS_MAX: Duration = Duration::from_mins(5);
 
 /// The share of the journal's limits, in thousandths, from which on logs are written back without pauses.
 const URGENT_FILL: usize = 750;
@@ -286,7 +286,8 @@ impl<L> Ledger<L> {
         }
     }
 
-    /// The pause shrinks as the journal fills, so the write-back is only as fast as the producers require.
+    /// The pause shrinks as the journal fills, so the write-back is only as fast as the producers require. It shrinks with the
+    /// cube of the free share, so that fast producers find their balance well before the journal is full.
     fn write_back_pause(&self) -> Option<Duration> {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let logs = count(self.waiting.len());
@@ -296,7 +297,8 @@ impl<L> Ledger<L> {
         let files_max = affordable.max(self.files()).min(self.limits.files_max);
         let fill = share(self.used_files(), files_max)
             .max(share(self.waiting.len(), self.limits.logs_max));
-        Some(relaxed * count(URGENT_FILL.saturating_sub(fill)) / count(URGENT_FILL))
+        let (free, all) = (count(URGENT_FILL.saturating_sub(fill)), count(URGENT_FILL));
+        Some(relaxed * free.pow(3) / all.pow(3))
     }
 
     /// Takes constant time.

@@ -109,7 +109,7 @@ fn write_back_speeds_up_as_the_journal_fills() {
         write(&mut ledger, 0..1000);
         ledger.write_back_pause().unwrap().as_millis()
     });
-    assert_eq!(pauses, [16, 13, 10, 6, 3, 0]);
+    assert_eq!(pauses, [173, 88, 37, 11, 1, 0]);
 }
 
 /// A nearly full disk may leave the journal with a single file.
@@ -130,5 +130,5 @@ fn write_back_speeds_up_on_a_nearly_full_disk() {
         ledger.set_affordable(files * 2 * BLOCK_BYTES as u64);
         ledger.write_back_pause().unwrap().as_millis()
     });
-    assert_eq!(pauses, [19, 13, 0]);
+    assert_eq!(pauses, [288, 88, 0]);
 }
