@@ -76,7 +76,7 @@ pub use recovery::{CheckpointedState, RecoveryReport};
 pub use search::{
     KeyIndexOptions, KeyIndexStep, RunVerdict, SearchRequest, SearchResult, verify_key_run,
 };
-pub use segment::BadRange;
+pub use segment::{BadRange, RecentBudget};
 pub use state::{
     COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError, EpochStart, EpochTable, FileKind, FileName,
     FolderName, FolderState, METADATA_FILE, PartitionMetadata, PartitionMetadataError, checkpoint,

@@ -112,7 +112,7 @@ impl Journal {
         let Writer { encoder, open } = &mut *writer;
         encoder.begin(tails.iter().flatten().map(entry_bytes).sum());
         for (log, planned) in logs.iter().zip(&mut tails) {
-            planned.take_if(|tail| tail.bytes > 0 && !push(encoder, log.partition(), tail));
+            planned.take_if(|tail| tail.bytes > 0 && !push(encoder, &**log, tail));
         }
         let frame = encoder.finish(self.id, place.number);
         let file = match open {
@@ -266,10 +266,10 @@ const fn entry_bytes(tail: &Tail) -> usize {
 }
 
 /// Returns false if the tail cannot be read.
-fn push(encoder: &mut FrameEncoder, partition: TopicPartition, tail: &Tail) -> bool {
+fn push(encoder: &mut FrameEncoder, log: &dyn JournaledLog, tail: &Tail) -> bool {
     let (base_offset, log_end) = (tail.segment.base_offset(), tail.pending.end);
-    let entry = Entry { partition, base_offset, position: tail.position, log_end };
-    encoder.push(entry, tail.bytes, |target| tail.read(target))
+    let entry = Entry { partition: log.partition(), base_offset, position: tail.position, log_end };
+    encoder.push(entry, tail.bytes, |target| log.read_tail(tail, target))
 }
 
 fn sync_frame(file: &dyn File) -> io::Result<()> {

@@ -15,6 +15,10 @@ pub(crate) trait JournaledLog: Debug + Send + Sync {
     /// The bytes that are not on stable storage. `None` if a copy of them is not enough to make the log durable. Never blocks.
     fn tail(&self) -> Option<Tail>;
 
+    /// Copies the bytes of a tail from memory or from the page cache; false if they are not there. Bytes that the kernel has
+    /// evicted may have been lost on their way to the disk, which only a sync in place would report.
+    fn read_tail(&self, tail: &Tail, target: &mut [u8]) -> bool;
+
     /// Syncs the log in its own files. A failure takes the directory offline.
     fn sync_in_place(self: Arc<Self>) -> io::Result<Offset>;
 }
@@ -27,13 +31,4 @@ pub(crate) struct Tail {
     pub(crate) bytes: usize,
     /// The end to publish once the bytes are on stable storage.
     pub(crate) pending: PendingSync,
-}
-
-impl Tail {
-    /// Reads the bytes from the page cache; false if they are not there. Bytes that the kernel has evicted may have been lost
-    /// on their way to the disk, which only a sync in place would report.
-    pub(super) fn read(&self, target: &mut [u8]) -> bool {
-        let read = self.segment.file().and_then(|it| it.read_nonblocking(self.position, target));
-        read.is_ok_and(|bytes| bytes == self.bytes)
-    }
 }

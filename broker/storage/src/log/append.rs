@@ -180,10 +180,11 @@ impl Log {
     /// Writes at the end of the active segment. The bytes stay invisible until [`publish`](Self::publish).
     pub(super) fn write(&mut self, parts: &[&[u8]]) -> Result<(), AppendError> {
         let position = self.active.position;
-        match self.active.segment.write(position, parts) {
-            Ok(()) => Ok(()),
-            Err(error) => Err(self.write_failed(&error)),
+        self.active.segment.write(position, parts).map_err(|error| self.write_failed(&error))?;
+        if let Some(budget) = self.shared.dir.recent_budget() {
+            self.shared.recent.written(&self.active.segment, position, parts, budget);
         }
+        Ok(())
     }
 
     /// Removes what a failed write may have left in the file, or takes the directory offline.

@@ -24,6 +24,7 @@ mod mapped;
 mod nonblocking;
 mod preallocation;
 mod producers;
+mod recent;
 mod repair;
 mod replicas;
 mod reset;

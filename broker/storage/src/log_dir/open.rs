@@ -5,7 +5,7 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, ClusterId, DirectoryId, ProducerId, TopicPartition};
@@ -23,7 +23,7 @@ use crate::journal::{
     one_by_one,
 };
 use crate::open_files::OpenFiles;
-use crate::segment::DeletedFiles;
+use crate::segment::{DeletedFiles, RecentBudget};
 use crate::state::FolderName;
 use crate::state::checkpoint::CheckpointError;
 use crate::sync::FolderNames;
@@ -66,6 +66,7 @@ pub struct LogDir {
     pub(super) mark: Mutex<()>,
     pub(super) reserve: Reserve,
     deleted: Arc<DeletedFiles>,
+    recent_budget: OnceLock<Arc<RecentBudget>>,
     /// Whether the names of folders are on stable storage.
     pub(super) folder_names: FolderNames,
     /// Allows one sync of the names at a time.
@@ -145,6 +146,7 @@ impl LogDir {
             is_new,
             ignored,
             deleted: Arc::default(),
+            recent_budget: OnceLock::new(),
             folder_names: FolderNames::default(),
             syncing_folder_names: Mutex::new(()),
             mark: Mutex::new(()),
@@ -173,6 +175,15 @@ impl LogDir {
 
     pub fn open_files(&self) -> &Arc<OpenFiles> {
         &self.options.open_files
+    }
+
+    /// Lets the logs keep their newest batches in memory. Only the first call has an effect.
+    pub fn allow_recent_batches(&self, budget: &Arc<RecentBudget>) {
+        self.recent_budget.get_or_init(|| Arc::clone(budget));
+    }
+
+    pub fn recent_budget(&self) -> Option<&Arc<RecentBudget>> {
+        self.recent_budget.get()
     }
 
     pub(crate) const fn deleted_files(&self) -> &Arc<DeletedFiles> {

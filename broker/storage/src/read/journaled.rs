@@ -33,6 +33,14 @@ impl JournaledLog for Shared {
         is_plain.then(|| Tail { segment: Arc::clone(active), position, bytes, pending })
     }
 
+    fn read_tail(&self, Tail { segment, position, .. }: &Tail, target: &mut [u8]) -> bool {
+        if self.recent.copy(segment, *position, target) {
+            return true;
+        }
+        let read = segment.file().and_then(|file| file.read_nonblocking(*position, target));
+        read.is_ok_and(|bytes| bytes == target.len())
+    }
+
     fn sync_in_place(self: Arc<Self>) -> io::Result<Offset> {
         LogReader { shared: self }.sync()
     }

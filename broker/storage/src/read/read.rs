@@ -1,6 +1,8 @@
 //! Reading: from an offset to batches, without the writer's lock. A response gets a [`LogSlice`] of
 //! the segment's map; all other readers get a copy.
 //!
+//! The newest small batches come from memory (`segment/recent.rs`).
+//!
 //! Selects whole batches, from the one that contains the offset up to a limit. Never returns bytes at or above the log
 //! end that it saw.
 //!
@@ -24,7 +26,9 @@ use super::verify::{first_damage, first_damage_in_file, has_right_epoch, is_good
 use crate::error::ReadError;
 use crate::fs::{self, File, Resident, Salvaging, would_block};
 use crate::log_dir::LogDir;
-use crate::segment::{BadRange, Damage, LocatedBatch, Lookup, Segment, Segments, Walk, WalkStep};
+use crate::segment::{
+    BadRange, Damage, LocatedBatch, Lookup, RecentRead, Segment, Segments, Walk, WalkStep,
+};
 use crate::state::EpochTable;
 
 /// The most bytes that a read verifies on a thread that must not block: a matter of microseconds.
@@ -58,6 +62,10 @@ impl Read<LogSlice> {
     pub fn into_copy(self) -> Result<Read, ReadError> {
         let Self { bytes, base, next, was_cold, begins_with_records, aborted } = self;
         Ok(Read { bytes: bytes.to_bytes()?, base, next, was_cold, begins_with_records, aborted })
+    }
+
+    fn recent(RecentRead { bytes, base, next }: RecentRead) -> Self {
+        Self { bytes: bytes.into(), next, begins_with_records: true, ..Self::empty(base) }
     }
 
     /// An empty batch, shortened so that it begins at `from`, an offset inside it.
@@ -296,8 +304,14 @@ impl LogReader {
         // Load this before the file is opened, so that the file contains all visible bytes.
         let visible = segment.visible();
         let (dir, epochs) = (self.dir(), &**epochs);
-        let read =
-            SegmentRead { dir, segment, visible, end_offset, epochs, from, bounds, blocking }.run();
+        let below = bounds.below.min(end_offset);
+        let read = match self.shared.recent.read(segment, from, below, bounds.bytes_max) {
+            Some(recent) => Ok(InSegment::Read(Read::recent(recent))),
+            None => {
+                SegmentRead { dir, segment, visible, end_offset, epochs, from, bounds, blocking }
+                    .run()
+            }
+        };
         let read = match read {
             // Deleted or truncated meanwhile. The caller checks log start and log end again.
             Err(_) if segment.is_retired() => return Ok(InLog::Nothing),

@@ -18,7 +18,7 @@ use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 use super::unstable::Unstable;
 use crate::log_dir::{LogDir, RecoveryMark};
 use crate::producer::OpenTransaction;
-use crate::segment::{BadRange, PartitionDir, Preallocation, Segment, Segments};
+use crate::segment::{BadRange, PartitionDir, Preallocation, RecentBatches, Segment, Segments};
 use crate::state::{CompactionProgress, EpochEnd, EpochTable};
 use crate::sync::{FolderNames, LogEnds};
 
@@ -35,6 +35,7 @@ pub(crate) struct Shared {
     pub(crate) folder_names: FolderNames,
     /// Blocks and files prepared for the writer.
     pub(crate) preallocation: Preallocation,
+    pub(crate) recent: RecentBatches,
     /// Replaced as a whole, which happens only with a change of leader.
     pub(crate) epochs: ArcSwap<EpochTable>,
     /// Whether the epochs in the file are outdated or not synced.
@@ -260,6 +261,11 @@ impl LogReader {
         for closed in segments.as_slice().iter().rev().skip(1) {
             closed.aborted().unload();
         }
+    }
+
+    /// Frees the memory of the batches that were appended before the previous call. Call it at regular intervals.
+    pub fn expire_recent_batches(&self) {
+        self.shared.recent.expire();
     }
 
     pub(crate) fn segments(&self) -> Guard<Arc<Segments>> {

@@ -21,7 +21,7 @@ use crate::log::{ActiveSegment, AppendTimes, Log, LogOptions, TRUNCATION_FILE};
 use crate::log_dir::{LastStop, LogDir};
 use crate::producer::ProducerTable;
 use crate::read::{Shared, Unstable};
-use crate::segment::{PartitionDir, Preallocation, Segment, Segments};
+use crate::segment::{PartitionDir, Preallocation, RecentBatches, Segment, Segments};
 use crate::state::{
     CompactionProgress, EpochTable, FileKind, FileName, METADATA_FILE, PartitionMetadata,
 };
@@ -312,6 +312,7 @@ fn share(
         ends: LogEnds::of_synced(log_end),
         folder_names: FolderNames::default(),
         preallocation: Preallocation::default(),
+        recent: RecentBatches::default(),
         epochs: ArcSwap::from_pointee(epochs),
         epochs_dirty: AtomicBool::new(false),
         was_complete: AtomicBool::new(true),

@@ -11,6 +11,7 @@ mod key_progress;
 mod list;
 mod preallocation;
 mod quarantine;
+mod recent;
 mod reserved;
 mod retire;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
@@ -27,6 +28,8 @@ pub(crate) use key_progress::{KeyProgress, MergeProgress};
 pub(crate) use list::Segments;
 pub(crate) use preallocation::{NEXT_SEGMENT_FILE, Preallocation, PreparationRequest};
 pub use quarantine::BadRange;
+pub use recent::RecentBudget;
+pub(crate) use recent::{RecentBatches, RecentRead};
 pub(crate) use reserved::{PreparedFile, RESERVE_FIRST_BYTES};
 pub(crate) use segment::{PartitionDir, Segment};
 pub(crate) use walk::{

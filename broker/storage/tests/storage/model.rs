@@ -21,6 +21,7 @@ use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_storage::{
     AppendError, AppendOutcome, CheckedBatch, CheckpointedState, FileKind, FileName, Log, LogDir,
     LogDirOptions, LogOptions, LogReader, OpenFiles, Owner, PartitionMetadata, ReadError,
+    RecentBudget,
 };
 
 /// A batch as the log must contain it.
@@ -87,6 +88,7 @@ impl Bench {
             open_files: OpenFiles::new(random.usize(1..8)),
         };
         let dir = LogDir::open(fs, root, &owner, dir_options).unwrap();
+        dir.allow_recent_batches(&RecentBudget::new([0, 2_000, 1 << 20][(seed % 3) as usize]));
         let topic = TopicId::from_bytes([7; 16]);
         let partition = TopicPartition::new(topic, PartitionIndex::new(0));
         let metadata = PartitionMetadata { topic, name: "events".to_owned() };

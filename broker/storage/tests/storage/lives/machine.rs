@@ -10,7 +10,7 @@ use thalweg_protocol::{BrokerId, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{
     FolderError, JournalLimits, Log, LogDir, LogDirOptions, LogError, LogOptions, LogReader,
-    OpenDirError, OpenFiles, Owner, PartitionMetadata, sync_by_journal,
+    OpenDirError, OpenFiles, Owner, PartitionMetadata, RecentBudget, sync_by_journal,
 };
 
 /// The files that a log directory keeps open: few, so that some are closed all the time.
@@ -62,6 +62,8 @@ impl<S: Default> Machine<S> {
         let options = LogDirOptions { free_bytes_min, reserve_bytes, open_files };
         let dir = LogDir::open(Arc::new(self.disk.clone()), Path::new("/data"), &owner, options)?;
         dir.allow_journal(JOURNAL);
+        // So small that the journal copies from both memory and files.
+        dir.allow_recent_batches(&RecentBudget::new(3_000));
         Ok(dir)
     }
 
