@@ -9,7 +9,9 @@
 mod blocking;
 mod clock;
 pub mod config;
+mod future_set;
 mod group_position;
+mod load;
 pub mod metrics;
 mod operations;
 mod parallel;
@@ -23,7 +25,9 @@ mod units;
 
 pub use blocking::run_blocking;
 pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
+pub use future_set::FutureSet;
 pub use group_position::GroupPosition;
+pub use load::LoadMeter;
 pub use operations::{Operation, Operations};
 pub use parallel::parallel_for_each;
 pub use pauses::Pauses;

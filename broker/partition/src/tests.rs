@@ -4,6 +4,7 @@ mod find;
 mod flips;
 mod follower_reads;
 mod full_disk;
+mod gathering;
 mod hanging;
 mod node;
 mod transactions;
@@ -22,9 +23,9 @@ use thalweg_storage::EpochEnd;
 use self::node::{NOW, Node, leadership};
 use crate::state::effect::Effect;
 use crate::{
-    Deletion, Durability, Elsewhere, Growth, GrowthListener, HistoryCheck, Leadership, OffsetQuery,
-    Outcome, PartitionError, Placement, ReadFrom, ReadRequest, RemovalReason, ReplicaPosition,
-    Settings, Table, delete_as_leaders,
+    Changes, Deletion, Durability, Elsewhere, HistoryCheck, Leadership, OffsetQuery, Outcome,
+    PartitionError, Placement, ReadFrom, ReadRequest, RemovalReason, ReplicaPosition, Settings,
+    Table, Watch, Watched, delete_as_leaders,
 };
 
 /// Broker 1 leads in epoch 1, broker 2 follows; both are in sync.
@@ -392,13 +393,12 @@ fn followers_hear_of_what_retention_has_deleted() {
     let mut settings = Settings::clone(&leader.partition.settings());
     settings.log.retention_ms = Some(1_000);
     leader.partition.alter(settings).unwrap();
-    let (at, growth) = (leader.partition.at(), Arc::new(Growth::default()));
-    let listener = Arc::new(GrowthListener::new(at, Arc::clone(&growth)));
-    leader.partition.waiters().join_replica(&listener);
+    let (at, changes) = (leader.partition.at(), Arc::new(Changes::default()));
+    let _watch = Watch::new(&leader.partition, Watched::Appends, &changes);
     assert_eq!(leader.partition.clean(NOW.plus(1_000)).unwrap(), 0);
-    assert_eq!(growth.take(), []);
+    assert_eq!(changes.take(), []);
     assert_eq!(leader.partition.clean(NOW.plus(1_001)).unwrap(), 1);
-    assert_eq!(growth.take(), [at], "an idle follower would keep the records");
+    assert_eq!(changes.take(), [at], "an idle follower would keep the records");
 }
 
 #[test]

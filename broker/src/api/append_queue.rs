@@ -1,7 +1,10 @@
 //! Collects the small batches of requests that a connection has received together, so that each log gets one write.
 //!
 //! The connection flushes its queue before it begins another kind of request, and before it waits for anything. So the queue
-//! holds no more than one turn of the connection, no batch waits for a timer, and each partition keeps the order of arrival.
+//! holds no more than one turn of the connection, no write waits for a timer, and each partition keeps the order of arrival.
+//!
+//! The first batches of a transaction are not queued, because each request waits for its permit. The queue only passes their
+//! gathering on to the next request, so that they share a sync.
 
 use std::sync::{Arc, Mutex};
 
@@ -10,7 +13,7 @@ use thalweg_protocol::{LeaderEpoch, TimestampMs};
 use thalweg_storage::CheckedBatch;
 use tokio::sync::oneshot;
 
-use crate::partition::{AppendAttempt, Partition, PartitionError, append_together};
+use crate::partition::{AppendAttempt, Gathering, Partition, PartitionError, append_together};
 
 /// Has the result of [`Partition::try_append`] once the queue is flushed.
 pub(super) type QueuedResult = oneshot::Receiver<Result<AppendAttempt, PartitionError>>;
@@ -18,7 +21,14 @@ pub(super) type QueuedResult = oneshot::Receiver<Result<AppendAttempt, Partition
 /// The queue of one connection. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct AppendQueue {
-    batches: Arc<Mutex<Vec<QueuedBatch>>>,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    batches: Vec<QueuedBatch>,
+    /// Holds back batches that were appended with a permit.
+    permitted: Option<Arc<Gathering>>,
 }
 
 #[derive(Debug)]
@@ -27,12 +37,27 @@ struct QueuedBatch {
     leader_epoch: LeaderEpoch,
     batch: CheckedBatch,
     received: TimestampMs,
+    gathering: Option<Arc<Gathering>>,
     result: oneshot::Sender<Result<AppendAttempt, PartitionError>>,
 }
 
 impl AppendQueue {
     pub(crate) fn is_empty(&self) -> bool {
-        self.batches.locked().is_empty()
+        let state = self.state.locked();
+        state.batches.is_empty() && state.permitted.is_none()
+    }
+
+    /// Has the next flush release `gathering`, unless another request [takes](Self::take_permitted) it first.
+    pub(super) fn keep_permitted(&self, gathering: Arc<Gathering>) {
+        self.state.locked().permitted = Some(gathering);
+    }
+
+    pub(super) fn take_permitted(&self) -> Option<Arc<Gathering>> {
+        self.state.locked().permitted.take()
+    }
+
+    pub(super) fn has_batches(&self) -> bool {
+        !self.state.locked().batches.is_empty()
     }
 
     /// Queues a batch whose producer waits for its commit.
@@ -42,21 +67,30 @@ impl AppendQueue {
         leader_epoch: LeaderEpoch,
         batch: CheckedBatch,
         received: TimestampMs,
+        gathering: Option<Arc<Gathering>>,
     ) -> QueuedResult {
         let ((result, receiver), partition) = (oneshot::channel(), Arc::clone(partition));
-        self.batches.locked().push(QueuedBatch {
+        self.state.locked().batches.push(QueuedBatch {
             partition,
             leader_epoch,
             batch,
             received,
+            gathering,
             result,
         });
         receiver
     }
 
-    /// Appends all batches.
+    /// Appends all batches, and ends the wait of permitted batches.
     pub fn flush(&self) {
-        let mut batches = std::mem::take(&mut *self.batches.locked());
+        self.append_batches();
+        if let Some(permitted) = self.take_permitted() {
+            permitted.release();
+        }
+    }
+
+    pub(super) fn append_batches(&self) {
+        let mut batches = std::mem::take(&mut self.state.locked().batches);
         // A stable sort, which keeps the order within each partition.
         batches.sort_by_key(|queued| queued.partition.at());
         let mut left = batches.into_iter();
@@ -77,17 +111,17 @@ fn append_first(
     first: &QueuedBatch,
     batches: &[QueuedBatch],
 ) -> Vec<Result<AppendAttempt, PartitionError>> {
-    let QueuedBatch { partition, leader_epoch, batch, received, .. } = first;
+    let QueuedBatch { partition, leader_epoch, batch, received, gathering, .. } = first;
     let is_alike = |it: &&QueuedBatch| {
         Arc::ptr_eq(&it.partition, partition) && it.leader_epoch == *leader_epoch
     };
     let alike: Vec<_> = batches.iter().take_while(is_alike).map(|it| &it.batch).collect();
-    // After an error, each batch tries by itself and gets its own error.
+    // A run is worth a round of its own. After an error, each batch tries by itself and gets its own error.
     if alike.len() > 1
         && let Ok(run) = partition.append_run(&alike, *leader_epoch, *received)
         && !run.is_empty()
     {
         return run.into_iter().map(|accepted| Ok(AppendAttempt::Accepted(accepted))).collect();
     }
-    vec![partition.try_append(batch, *leader_epoch, true, *received)]
+    vec![partition.try_append_in(gathering.as_deref(), batch, *leader_epoch, true, *received)]
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::append_queue::AppendQueue;
+use super::standing_fetch::StandingFetch;
 use crate::auth::{Principal, Rights};
 use crate::coordinator::{ClientInfo, ConnectionNumber};
 
@@ -28,8 +29,12 @@ pub(crate) struct Context {
     pub(crate) early_end: Option<CancellationToken>,
     /// The bytes that the client's quota allows a fetch or a search to read, if it has a quota. 0 while the client is in debt.
     pub(crate) fetch_allowance: Option<usize>,
-    /// Set for a produce request that has arrived together with other requests.
-    pub(crate) append_queue: Option<AppendQueue>,
+    pub(crate) append_queue: AppendQueue,
+    /// The time from the last response on the connection to the arrival of the request.
+    pub(crate) silence: Duration,
+    /// Whether further bytes have arrived behind the request.
+    pub(crate) is_pipelined: bool,
+    pub(crate) standing_fetch: StandingFetch,
 }
 
 impl Context {

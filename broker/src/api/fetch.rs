@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use self::attempt::Attempt;
 use super::read_replica::{Location, Routing, route};
 use super::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict, Wait};
-use crate::partition::{Fetched, ReadFrom, Reader};
+use crate::partition::{Fetched, ReadFrom};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -74,19 +74,17 @@ impl Call for Request {
             self.limit_to(allowance);
         }
         self.apply_rack(&services, &context.listener);
-        let mut attempt = Attempt::new(&self);
+        let mut attempt = Attempt::new(&self, context.standing_fetch.take());
         let is_read = attempt.update_now(&services.table, &self);
         if is_read && attempt.is_final(&self) {
-            return Started::Ready(Ok(attempt.into_response()));
+            return Started::Ready(Ok(attempt.into_response(&context.standing_fetch)));
         }
         Started::pending(async move {
             let request = Arc::new(self);
             if !is_read {
                 attempt = read_in_pool(&services, &request, attempt).await;
             }
-            if !attempt.is_final(&request) {
-                attempt = wait(&services, &request, attempt, context.early_end.take()).await;
-            }
+            attempt = wait(&services, &request, attempt, context.early_end.take()).await;
             Ok(attempt.into_late_response(&services, &context))
         })
     }
@@ -139,24 +137,24 @@ async fn wait(
     mut attempt: Attempt,
     early_end: Option<CancellationToken>,
 ) -> Attempt {
-    let reader = Reader::new(attempt.partitions());
     let deadline = tokio::time::sleep(request.wait_max);
     tokio::pin!(deadline);
     // Without a token, this never ends.
     let early_end = early_end.unwrap_or_default();
-    loop {
-        // Sees records that arrived between the first read and the registration.
+    while !attempt.is_final(request) {
+        // Also before the first wait: a read comes back empty if compaction has just replaced its segment.
         if !attempt.update_now(&services.table, request) {
             attempt = read_in_pool(services, request, attempt).await;
         }
         if attempt.is_final(request) {
-            return attempt;
+            break;
         }
         tokio::select! {
-            () = reader.changed() => {}
-            () = &mut deadline => return attempt,
-            () = early_end.cancelled() => return attempt,
-            () = services.stop.cancelled() => return attempt,
+            () = attempt.changed() => {}
+            () = &mut deadline => break,
+            () = early_end.cancelled() => break,
+            () = services.stop.cancelled() => break,
         }
     }
+    attempt
 }

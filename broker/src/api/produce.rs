@@ -16,7 +16,7 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, 
 use thalweg_storage::{CheckedBatch, Repetition};
 
 use self::commits::{Uncommitted, wait};
-use self::permits::{Unpermitted, append_permitted};
+use self::permits::{PermittedRound, Unpermitted, append_permitted};
 use self::queued::{Queued, may_queue};
 use self::refusals::{check_still_leads, foreign, forgotten, not_checked, not_given};
 use self::slots::{Slot, Slots};
@@ -26,7 +26,12 @@ use super::{
     Verdict,
 };
 use crate::auth::Rights;
-use crate::partition::{Accepted, AppendAttempt, Partition, PartitionError, append_together};
+use crate::partition::{
+    Accepted, AppendAttempt, Gathering, Partition, PartitionError, append_together,
+};
+
+/// A larger request is worth a round of its own, and its producer may have a backlog.
+const PACED_BYTES_MAX: usize = 8 * 1024;
 
 /// When a producer gets its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,15 +128,33 @@ impl Call for Request {
 
     /// Appends all batches, then waits for their commit if the producer demands that.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
-        let mut queue = context.append_queue;
-        if let Some(earlier) = queue.take_if(|_| !may_queue(&self)) {
-            earlier.flush();
+        let queue = &context.append_queue;
+        let is_queued = may_queue(&self) && (context.is_pipelined || queue.has_batches());
+        if !is_queued && queue.has_batches() {
+            queue.append_batches();
         }
-        let mut appending = Appending::new(self, context.rights, context.timeout);
-        match append_together(|| appending.go_on(&services, queue.as_ref())) {
+        let gather = || services.pacer.gathering(context.silence, &*services.clock);
+        let gathering = self.may_be_paced().then(gather).flatten();
+        let mut appending = Appending::new(self, context.rights, context.timeout, gathering);
+        match append_together(|| appending.go_on(&services, is_queued.then_some(queue))) {
             None if appending.unpermitted.is_empty() => appending.finish(services),
-            slow => Started::Blocking(Box::pin(appending.append_slowly(services, slow))),
+            slow => {
+                // Take it before the connection flushes its queue.
+                let earlier = queue.take_permitted();
+                let permitted = PermittedRound { earlier, queue: context.append_queue };
+                Started::Blocking(Box::pin(appending.append_slowly(services, slow, permitted)))
+            }
         }
+    }
+}
+
+impl Request {
+    /// Whether its sync and replication may wait for a round. With a weaker `acks`, acknowledged records would have a single
+    /// copy for longer. A transaction would wait in each of its steps.
+    fn may_be_paced(&self) -> bool {
+        self.acks == Acks::All
+            && self.transaction.is_none()
+            && self.items.iter().map(|item| item.records.len()).sum::<usize>() <= PACED_BYTES_MAX
     }
 }
 
@@ -142,6 +165,8 @@ struct Appending {
     transaction: Option<Transaction>,
     rights: Arc<Rights>,
     timeout: Duration,
+    /// The paced round in which its batches are synced and copied.
+    gathering: Option<Arc<Gathering>>,
     /// The batches that are not appended yet.
     left: std::vec::IntoIter<Item>,
     slots: Slots,
@@ -166,7 +191,12 @@ enum SlowCheck {
 }
 
 impl Appending {
-    fn new(request: Request, rights: Arc<Rights>, timeout: Duration) -> Self {
+    fn new(
+        request: Request,
+        rights: Arc<Rights>,
+        timeout: Duration,
+        gathering: Option<Arc<Gathering>>,
+    ) -> Self {
         let Request { acks, idempotence, transaction, items } = request;
         Self {
             acks,
@@ -174,6 +204,7 @@ impl Appending {
             transaction,
             rights,
             timeout,
+            gathering,
             slots: Slots::new(items.len()),
             left: items.into_iter(),
             unpermitted: Vec::new(),
@@ -208,7 +239,13 @@ impl Appending {
             if let Some(queue) = queue {
                 match self.admit(services, &partition, batch) {
                     Ok(batch) => {
-                        let result = queue.push(&partition, leader_epoch, batch, now);
+                        let result = queue.push(
+                            &partition,
+                            leader_epoch,
+                            batch,
+                            now,
+                            self.gathering.clone(),
+                        );
                         let place = self.slots.next_place();
                         self.slots.push(partition.at(), Slot::Queued);
                         self.queued.push(Queued { place, partition, leader_epoch, result });
@@ -230,6 +267,7 @@ impl Appending {
         mut self,
         services: Arc<Services>,
         mut next: Option<Slow>,
+        round: PermittedRound,
     ) -> Started<Response> {
         while let Some(Slow { partition, leader_epoch, check }) = next {
             let checked = check_slowly(&services, &partition, check);
@@ -248,7 +286,8 @@ impl Appending {
         }
         if let Some(transaction) = self.transaction.take() {
             let (asked, batches) = (services.clock.now(), std::mem::take(&mut self.unpermitted));
-            let results = append_permitted(&services, &transaction, batches, self.timeout).await;
+            let results =
+                append_permitted(&services, &transaction, batches, round, self.timeout).await;
             self.timeout = self.timeout.saturating_sub(services.clock.now().since(asked));
             for (place, partition, result) in results {
                 let result = result.and_then(|accepted| self.accept(place, partition, accepted));
@@ -312,7 +351,8 @@ impl Appending {
         if !waits {
             check_still_leads(services, partition)?;
         }
-        let attempt = partition.try_append(&batch, leader_epoch, waits, now)?;
+        let attempt =
+            partition.try_append_in(self.gathering.as_deref(), &batch, leader_epoch, waits, now)?;
         if !waits && may_have_other_leader(services, partition.at()) {
             // The disk may have blocked the write for long.
             return Err(PartitionError::MaybeLost { name: partition.to_string() }.into());

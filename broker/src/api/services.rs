@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use super::pacing::Pacer;
 use super::read_pool::ReadPool;
 use super::search_pool::SearchPool;
 use crate::auth::Auth;
@@ -31,6 +32,7 @@ pub(crate) struct Services {
     pub(crate) decompressor: Decompressor,
     /// Compresses batches for topics that have a codec of their own.
     pub(crate) recompression: Recompression,
+    pub(crate) pacer: Pacer,
     /// Runs reads that may wait for the disk.
     pub(crate) reads: ReadPool,
     pub(crate) searches: SearchPool,

@@ -18,6 +18,7 @@ mod answers;
 mod backlog;
 mod catch_up;
 mod logs;
+mod sync_wait;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,9 +31,10 @@ use thalweg_storage::EpochEnd;
 use self::backlog::Backlog;
 use self::catch_up::CatchUp;
 pub use self::logs::Setback;
+use self::sync_wait::SyncWait;
 use super::backoff::Backoff;
 use super::catch_up_rate::Allowance;
-use super::messages::ReplicaFetch;
+use super::messages::{ReplicaFetch, ReplicaSynced, SyncedEnd};
 use crate::base::Monotonic;
 use crate::partition::{
     DamagedRange, Deletion, Follower, Partition, PartitionError, ReplicaPosition, ReplicaRecords,
@@ -139,6 +141,9 @@ pub struct FetchState {
     /// Until this time a log that has just caught up may fall behind again before it joins the ISR. The follower would not learn
     /// of that from a fetch that allows no old records.
     joining_until: Monotonic,
+    sync_wait: SyncWait,
+    /// Synced ends that neither a fetch nor a report has contained yet.
+    unreported: BTreeMap<TopicPartition, SyncedEnd>,
     /// The pause after the broker itself did not respond.
     broker: Backoff,
 }
@@ -201,6 +206,8 @@ impl FetchState {
             allowance: Allowance::UNLIMITED,
             backlog_bytes: 0,
             joining_until: Monotonic::ZERO,
+            sync_wait: SyncWait::default(),
+            unreported: BTreeMap::new(),
             broker: Backoff::NONE,
         }
     }
@@ -222,6 +229,7 @@ impl FetchState {
     pub fn forget(&mut self, at: TopicPartition) {
         self.resume(at);
         self.behind.remove(&at);
+        self.sync_wait.remove(at);
         if self.partitions.remove(&at).is_some() && self.sequence > 0 {
             self.forgotten.insert(at);
         }
@@ -236,7 +244,17 @@ impl FetchState {
 
     /// The fetch to send while the driver waits for the responses to `in_flight` others.
     pub fn due(&mut self, in_flight: usize, now: Monotonic) -> Option<ReplicaFetch> {
-        if in_flight == 0 || self.is_urgent() { self.next(now) } else { None }
+        let is_due = in_flight == 0 && now >= self.sync_wait.until();
+        if is_due || self.is_urgent() { self.next(now) } else { None }
+    }
+
+    /// The report to send after the fetch that is [due](Self::due): the synced ends for which no fetch is in sight.
+    pub fn report(&mut self, now: Monotonic) -> Option<ReplicaSynced> {
+        if self.unreported.is_empty() || now < self.sync_wait.until() {
+            return None;
+        }
+        let ends = std::mem::take(&mut self.unreported).into_iter().collect();
+        Some(ReplicaSynced { follower: self.me, ends })
     }
 
     /// The next fetch. `None` during a pause of the broker, or if no partition is followed.
@@ -268,12 +286,13 @@ impl FetchState {
         self.outstanding.insert(self.sequence);
         self.sequence += 1;
         self.is_urgent = false;
+        self.sync_wait.end();
         Some(fetch)
     }
 
-    /// The time at which [`FetchState::next`] returns fetches again after a pause of the broker.
-    pub const fn broker_paused_until(&self) -> Monotonic {
-        self.broker.until()
+    /// The time from which a fetch may be [due](Self::due) again, after a pause of the broker or the wait for a sync.
+    pub fn paused_until(&self) -> Monotonic {
+        self.broker.until().max(self.sync_wait.until())
     }
 
     /// Sets the part of the backlogs that the throttle allows next.
@@ -324,6 +343,12 @@ impl FetchState {
             if let Some(followed) = self.partitions.get_mut(&at) {
                 followed.last_sent = Some((self.sequence, followed.position));
                 positions.push((at, followed.position));
+                let ReplicaPosition { leader_epoch, synced_end, .. } = followed.position;
+                let is_contained =
+                    |end: &SyncedEnd| end.leader_epoch == leader_epoch && end.offset <= synced_end;
+                if self.unreported.get(&at).is_some_and(is_contained) {
+                    self.unreported.remove(&at);
+                }
             }
         }
         positions

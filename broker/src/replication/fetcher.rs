@@ -5,16 +5,16 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_protocol::BrokerId;
 use tokio_util::sync::CancellationToken;
 
 use super::fetch_state::{FetchState, FollowerStep, Setback};
 use super::fetcher_options::FetcherOptions;
 use super::halt::report_halt;
 use super::inbox::Inbox;
-use super::messages::{FetchId, ReplicaFetched, ReplicaSynced, SyncedEnd};
+use super::messages::{FetchId, ReplicaFetched};
 use super::repairs::{Repair, Repaired, Repairs};
-use crate::base::run_blocking;
+use crate::base::{FutureSet, run_blocking};
 use crate::metrics::LagMetrics;
 use crate::partition::{
     Deletion, Divergence, Partition, PartitionError, ReplicaPosition, append_together,
@@ -34,8 +34,6 @@ pub(super) struct Fetcher {
     /// The messages about stopped replicas that wait for the leader's answer; one for each replica
     /// and epoch.
     halts: FuturesUnordered<BoxFuture<'static, ()>>,
-    /// Reports that were not sent yet. One message at a time carries all of them.
-    to_report: Vec<(TopicPartition, SyncedEnd)>,
 }
 
 enum Event {
@@ -50,18 +48,15 @@ impl Fetcher {
         let state = FetchState::new(options.me, 1, options.fetch);
         let lag = options.metrics.lag_behind(leader);
         let (repairs, halts) = (Repairs::default(), FuturesUnordered::new());
-        Self { leader, options, inbox, state, lag, repairs, halts, to_report: Vec::new() }
+        Self { leader, options, inbox, state, lag, repairs, halts }
     }
 
     /// Fetches until the broker stops.
     pub(super) async fn run(mut self, stop: CancellationToken) {
         let leaders = Arc::clone(&self.options.leaders);
-        let (mut fetches, mut reports) = (FuturesUnordered::new(), FuturesUnordered::new());
+        let (mut fetches, mut reports) = (FutureSet::default(), FutureSet::default());
         loop {
             self.take_updates();
-            if reports.is_empty() && !self.to_report.is_empty() {
-                reports.push(leaders.synced(self.leader, self.next_report()));
-            }
             let now = self.options.clock.now();
             self.state.limit_catch_up(self.options.catch_up.allowance());
             if let Some(fetch) = self.state.due(fetches.len(), now) {
@@ -69,7 +64,13 @@ impl Fetcher {
                 let answer = leaders.fetch(leader, fetch);
                 fetches.push(async move { (id, answer.await) });
             }
-            let paused = self.state.broker_paused_until().since(now);
+            // One message at a time carries all reports.
+            if reports.is_empty()
+                && let Some(report) = self.state.report(now)
+            {
+                reports.push(leaders.synced(self.leader, report));
+            }
+            let paused = self.state.paused_until().since(now);
             let event = tokio::select! {
                 () = stop.cancelled() => return,
                 Some((id, answer)) = fetches.next() => Event::Fetched(id, answer),
@@ -142,12 +143,7 @@ impl Fetcher {
         }
         for (at, end) in updates.synced {
             self.state.synced(at, end.leader_epoch, end.offset);
-            self.to_report.push((at, end));
         }
-    }
-
-    fn next_report(&mut self) -> ReplicaSynced {
-        ReplicaSynced { follower: self.options.me, ends: std::mem::take(&mut self.to_report) }
     }
 
     fn append(&mut self, appends: Vec<(Arc<Partition>, FollowerStep)>) {

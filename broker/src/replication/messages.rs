@@ -58,6 +58,14 @@ impl ReplicaFetched {
     pub const fn session_lost() -> Self {
         Self { session_lost: true, answers: Vec::new() }
     }
+
+    pub(super) fn record_bytes(&self) -> usize {
+        let bytes = |(_, answer): &(_, ReplicaAnswer)| match answer {
+            ReplicaAnswer::Records(answer) => answer.records.len(),
+            _ => 0,
+        };
+        self.answers.iter().map(bytes).sum()
+    }
 }
 
 /// A leader's response for one partition.

@@ -28,7 +28,7 @@ mod placement;
 mod repairs;
 mod search;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod usage;
 
 pub use after_restart::AfterRestart;

@@ -4,7 +4,6 @@
 //! One task does all of it, and reads nothing while too many requests or bytes are in flight. When the connection ends,
 //! requests that have begun are still carried out, but get no response.
 
-mod future_set;
 mod inactivity;
 mod login;
 mod login_path;
@@ -15,6 +14,7 @@ mod request_timer;
 mod response_memory;
 mod response_order;
 mod send_queue;
+mod standing_memory;
 mod throttling;
 
 use std::convert::Infallible;
@@ -36,6 +36,7 @@ use self::login_path::watch_login;
 use self::pending::{OpenRequest, PendingRequests, unblocked};
 use self::response_order::ResponseOrder;
 use self::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
+use self::standing_memory::StandingMemory;
 use self::throttling::Throttling;
 use super::capacity::admission::Admitted;
 use super::capacity::limits::{COPIED_BYTES_MAX, Limits};
@@ -76,10 +77,13 @@ pub(super) struct Connection {
     memory: FrameMemory,
     /// When bytes were last received. No bytes are received while a complete frame waits, so this is its arrival.
     arrived: Monotonic,
+    /// When the last response was ready.
+    responded: Monotonic,
     /// The request that keeps others from beginning, such as one with a large compressed batch that is not appended yet.
     blocking: Option<OpenRequest>,
     /// Empty whenever the connection waits.
     append_queue: AppendQueue,
+    standing: StandingMemory,
     pending: PendingRequests,
     order: ResponseOrder<UnsentResponse>,
     /// Cancelled when a response waits for earlier ones; only if the protocol orders responses.
@@ -139,8 +143,10 @@ impl Connection {
             frames,
             memory: limits.memory.frame(),
             arrived: listener.clock.now(),
+            responded: listener.clock.now(),
             blocking: None,
             append_queue: AppendQueue::default(),
+            standing: StandingMemory::default(),
             pending: PendingRequests::new(Arc::clone(&limits.memory.pending)),
             order: ResponseOrder::new(codec.keeps_order()),
             early_end: codec.keeps_order().then(CancellationToken::new),
@@ -196,7 +202,7 @@ impl Connection {
         // thread that waits for the next timer.
         let mut alarm = std::pin::pin!(sleep_until(self.deadline()));
         loop {
-            let begun = self.begin_received().await;
+            let begun = self.begin_received(stop).await;
             self.flush_appends();
             begun?;
             let writes = !self.unsent.is_empty() || self.stream.split().1.needs_flush();
@@ -277,13 +283,14 @@ impl Connection {
         }
     }
 
-    /// Receives what the socket has. The buffer exists only while something is in it.
-    fn receive(&mut self) -> Result<(), Closed> {
+    /// Receives what the socket has, and returns false if it has nothing. The buffer exists only while something is in it.
+    fn receive(&mut self) -> Result<bool, Closed> {
         self.low_watermark.lower(self.stream.socket())?;
+        self.frames.reserve_frame();
         // `try_read_buf` would ask the socket once more after a read that did not fill the buffer. This one knows that such a
         // read has emptied the socket.
         let Some(count) = self.stream.read_buf(self.frames.buffer()).now_or_never() else {
-            return Ok(());
+            return Ok(false);
         };
         let count = count?;
         if count == 0 {
@@ -292,15 +299,33 @@ impl Connection {
         self.metrics.received_bytes.increment(count as u64);
         self.inactivity.reset();
         self.arrived = self.clock.now();
-        Ok(())
+        Ok(true)
+    }
+
+    /// Receives more without waiting, if queued batches may share their write or their sync with the next request.
+    fn read_on(&mut self, stop: &CancellationToken) -> Result<bool, Closed> {
+        let has_memory = self.memory.covers(self.frames.announced_bytes());
+        if self.append_queue.is_empty() || !has_memory || stop.is_cancelled() {
+            return Ok(false);
+        }
+        // As in the loop, so that no request begins after a revocation.
+        match watch_login(self.login.as_deref_mut()).now_or_never() {
+            Some(watched) => watched.map(|()| false),
+            None => self.receive(),
+        }
     }
 
     /// Begins all requests that were received, as far as the limits allow.
-    async fn begin_received(&mut self) -> Result<(), Closed> {
+    async fn begin_received(&mut self, stop: &CancellationToken) -> Result<(), Closed> {
         let mut begun_bytes = 0;
         while self.may_begin() {
             let frame = self.frames.next_frame().map_err(|error| self.refuse_frame(error));
-            let Some(frame) = frame? else { break };
+            let Some(frame) = frame? else {
+                if self.read_on(stop)? {
+                    continue;
+                }
+                break;
+            };
             self.inactivity.frame_ended();
             begun_bytes += frame.len();
             if self.login.as_ref().is_none_or(|login| login.lets_pass(&frame, self.arrived)) {

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Condvar, Mutex};
 
+use thalweg_broker::base::ByteSize;
 use thalweg_client::StartAt;
 use thalweg_harness::until_blocking;
 
@@ -45,7 +46,8 @@ impl Drop for Gate {
 /// The search for a batch must not read from disk on a worker: two readers of a slow disk would then block the broker.
 #[test]
 fn cold_reads_delay_no_other_request() {
-    let mut machine = Machine::start();
+    let mut machine =
+        Machine::start_with(|it| it.storage.recent_batches_memory_max = ByteSize::new(0));
     let partitions = i32::try_from(READERS).unwrap();
     machine.create_topic(partitions, &[]);
     for partition in 0..partitions {

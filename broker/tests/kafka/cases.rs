@@ -31,6 +31,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_broker::base::ByteSize;
 use thalweg_harness::Gate;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::fetch::{FetchRequest, FetchedPartition};
@@ -54,6 +55,8 @@ use crate::support::{Fixture, create, within};
 async fn on_disk(disk: &SimDisk, topic: &str) -> Fixture {
     let fixture = Fixture::start_on(Arc::new(disk.clone()), |config| {
         config.groups.offsets_partitions = 1;
+        // Every read has to reach the disk.
+        config.storage.recent_batches_memory_max = ByteSize::new(0);
     });
     create(&fixture.client(), topic, 1, &[]).await;
     fixture

@@ -35,6 +35,7 @@ pub enum Occurrence {
     StartWithJournal,
     /// Several batches were appended with one write.
     AppendedRun,
+    PacedRound,
     Compaction,
     RepairInPlace,
     /// The records of another replica did not fit into a damaged log.
@@ -116,10 +117,16 @@ impl Totals {
     /// Fails unless a round of all themes had every fault, and has run what users run.
     pub fn assert_round(&self, has_transactions: bool) {
         use Occurrence::{
-            AppendedRun, Compaction, HistoryWithJournal, HistoryWithQuorum, RepairInPlace,
-            StartWithJournal,
+            AppendedRun, Compaction, HistoryWithJournal, HistoryWithQuorum, PacedRound,
+            RepairInPlace, StartWithJournal,
         };
-        self.assert_occurred(&[AppendedRun, Compaction, RepairInPlace, StartWithJournal]);
+        self.assert_occurred(&[
+            AppendedRun,
+            Compaction,
+            PacedRound,
+            RepairInPlace,
+            StartWithJournal,
+        ]);
         for usual in [HistoryWithQuorum, HistoryWithJournal] {
             assert!(2 * self.occurrences[&usual] > self.histories, "vacuous: {usual:?} is rare");
         }

@@ -186,6 +186,10 @@ settings! {
         /// The time after which a connection without requests is closed.
         connection_idle_ms_max: Millis = Millis::minutes(10),
             Allowed::Time(Millis::new(10), Millis::hours(24 * 365));
+        /// How long small writes may wait to share their sync and replication. They wait only while the cores are busy and
+        /// many producers write; 0 switches the wait off.
+        round_interval_ms_max: Millis = Millis::new(10),
+            Allowed::Time(Millis::new(0), Millis::new(50));
         /// Requests in flight on one connection. At the limit, the broker stops reading from it.
         requests_in_flight_max: u32 = 64, Allowed::Count(1, 10_000);
         /// Bytes of requests in flight on one connection. At the limit, the broker stops reading from it. A single
@@ -240,6 +244,10 @@ settings! {
         /// needed; 0 switches it off.
         journal_bytes_max: ByteSize = ByteSize::mib(512),
             Allowed::Size(ByteSize::new(0), ByteSize::gib(2));
+        /// Memory for copies of the newest small batches, which followers and consumers then read without system calls; 0
+        /// switches them off. Not set: at most a thirty-second of the memory limit of the broker's container or service.
+        recent_batches_memory_max: ByteSize = ByteSize::mib(64),
+            Allowed::Size(ByteSize::new(0), ByteSize::gib(64));
         /// How often recovery points and log starts are stored. A restart after a crash reads what came after them.
         checkpoint_interval_ms: Millis = Millis::seconds(1),
             Allowed::Time(Millis::new(10), Millis::minutes(10));

@@ -1,7 +1,7 @@
 //! Lowers the defaults of the memory budgets for a process with a memory limit.
 //!
-//! Requests that arrive, requests that wait and answers each get an eighth of the limit, and compaction a sixteenth. More than
-//! half is left for partitions, connections and the page cache. From 2 GiB on, these shares are the usual defaults.
+//! Requests that arrive, requests that wait and answers each get an eighth of the limit, compaction a sixteenth, and the
+//! newest batches and the standing fetches a thirty-second each. Half is left for partitions, connections and the page cache. From 2 GiB on, these shares are the usual defaults.
 //!
 //! Invariant: a setting that any source names keeps its value.
 
@@ -42,5 +42,8 @@ pub(super) fn fit(config: &mut BrokerConfig, limit: ByteSize, is_set: impl Fn(&s
     }
     if !is_set("storage.compaction_memory_max") {
         lower(&mut storage.compaction_memory_max, share(16));
+    }
+    if !is_set("storage.recent_batches_memory_max") {
+        lower(&mut storage.recent_batches_memory_max, share(32));
     }
 }

@@ -69,6 +69,10 @@ pub struct BrokerMetrics {
     pub metadata_misfits: Counter,
     /// Running and waiting reads from disk.
     pub cold_reads: Gauge,
+    /// Produce requests that have waited for a paced round.
+    pub paced_requests: Counter,
+    /// The memory of the newest batches of all logs.
+    pub recent_batches_bytes: Gauge,
     /// When the scrub last finished, in seconds since 1970.
     pub scrub_last_pass: Gauge,
     /// Sole replicas that lead again after an unclean start.
@@ -158,6 +162,8 @@ impl BrokerMetrics {
             differing_defaults: registry.gauge(names::DEFAULTS_DIFFERING, &[]),
             metadata_misfits: registry.counter(names::METADATA_MISFITS, &[]),
             cold_reads: registry.gauge(names::COLD_READS, &[]),
+            paced_requests: registry.counter(names::PACED_REQUESTS, &[]),
+            recent_batches_bytes: registry.gauge(names::RECENT_BATCHES, &[]),
             scrub_last_pass: registry.gauge(names::SCRUB_LAST_PASS, &[]),
             unclean_starts: registry.counter(names::UNCLEAN_STARTS, &[]),
         }

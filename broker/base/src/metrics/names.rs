@@ -120,6 +120,10 @@ metrics! {
         "Defaults for topics in which the brokers differ; `thalweg cluster check` names them.";
     COLD_READS = Gauge, "thalweg_cold_reads", Count, [],
         "Reads from disk that are running or waiting.";
+    PACED_REQUESTS = Counter, "thalweg_paced_requests_total", Count, [],
+        "Small produce requests that have waited for a shared round, because the cores were busy.";
+    RECENT_BATCHES = Gauge, "thalweg_recent_batches_bytes", Bytes, [],
+        "Memory for copies of the newest small batches of all logs.";
     SCRUB_LAST_PASS = Gauge, "thalweg_scrub_last_pass_timestamp_seconds", Seconds, [],
         "When the scrub last finished checking all logs, in seconds since 1970; 0 if never.";
     OPEN_FILES = Gauge, "thalweg_open_log_files", Count, [],

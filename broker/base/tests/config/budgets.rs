@@ -32,6 +32,12 @@ fn budgets_are_shares_of_a_low_limit() {
 }
 
 #[test]
+fn newest_batches_get_a_small_share() {
+    let recent = |limit_mib| load(limit_mib, &[]).storage.recent_batches_memory_max;
+    assert_eq!([1024, 256, 64].map(recent), [32, 8, 4].map(ByteSize::mib));
+}
+
+#[test]
 fn high_limit_changes_nothing() {
     assert_eq!(load(2048, &[]), BrokerConfig::default());
     assert_eq!(load(1 << 40, &[]), BrokerConfig::default());

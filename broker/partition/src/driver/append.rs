@@ -11,6 +11,8 @@ use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{AppendOutcome, Appended, CheckedBatch, ProducerBatch, Repetition};
 
 use super::decompressor::SMALL_BYTES_MAX;
+use super::gathering::Gathering;
+use super::leader::Growth;
 use super::partition::Partition;
 use super::waiters::Commit;
 use crate::error::PartitionError;
@@ -37,6 +39,18 @@ pub enum AppendAttempt {
     /// The batch is the first of a transaction in this partition. Get a permit, and append this batch as
     /// [`permitted`](CheckedBatch::permitted).
     NeedsPermit(Box<CheckedBatch>),
+}
+
+impl AppendAttempt {
+    /// Fails with a retriable error if the batch needs another step.
+    pub fn accepted(self, partition: &Partition) -> Result<Accepted, PartitionError> {
+        let needs = match self {
+            Self::Accepted(accepted) => return Ok(accepted),
+            Self::NeedsComparison(_) => "a comparison with a stored batch",
+            Self::NeedsPermit(_) => "a permit from the coordinator of its transaction",
+        };
+        Err(PartitionError::Unchecked { name: partition.to_string(), needs })
+    }
 }
 
 impl Partition {
@@ -108,12 +122,7 @@ impl Partition {
         wait: bool,
         now: TimestampMs,
     ) -> Result<Accepted, PartitionError> {
-        let needs = match self.try_append(batch, leader_epoch, wait, now)? {
-            AppendAttempt::Accepted(accepted) => return Ok(accepted),
-            AppendAttempt::NeedsComparison(_) => "a comparison with a stored batch",
-            AppendAttempt::NeedsPermit(_) => "a permit from the coordinator of its transaction",
-        };
-        Err(PartitionError::Unchecked { name: self.to_string(), needs })
+        self.try_append(batch, leader_epoch, wait, now)?.accepted(self)
     }
 
     /// Appends a batch that has passed [`Partition::check`]. With `wait` the result has a future that completes when the
@@ -127,12 +136,25 @@ impl Partition {
         wait: bool,
         now: TimestampMs,
     ) -> Result<AppendAttempt, PartitionError> {
-        self.append_to_log(batch, leader_epoch, wait, now)
+        self.try_append_in(None, batch, leader_epoch, wait, now)
+    }
+
+    /// Like [`Partition::try_append`], but the batch is synced and copied only after the release of `gathering`.
+    pub fn try_append_in(
+        self: &Arc<Self>,
+        gathering: Option<&Gathering>,
+        batch: &CheckedBatch,
+        leader_epoch: LeaderEpoch,
+        wait: bool,
+        now: TimestampMs,
+    ) -> Result<AppendAttempt, PartitionError> {
+        self.append_to_log(gathering, batch, leader_epoch, wait, now)
             .inspect_err(|_| self.note_failed(batch.bytes()))
     }
 
     fn append_to_log(
         self: &Arc<Self>,
+        gathering: Option<&Gathering>,
         batch: &CheckedBatch,
         leader_epoch: LeaderEpoch,
         wait: bool,
@@ -146,7 +168,8 @@ impl Partition {
             AppendOutcome::NeedsConfirmation(sequences) => {
                 drop(log);
                 self.confirm(&sequences, epoch)?;
-                return self.append_to_log(&batch.clone().resuming(), leader_epoch, wait, now);
+                let batch = batch.clone().resuming();
+                return self.append_to_log(gathering, &batch, leader_epoch, wait, now);
             }
             AppendOutcome::NeedsComparison(repetition) => {
                 return Ok(AppendAttempt::NeedsComparison(repetition));
@@ -160,7 +183,7 @@ impl Partition {
                 drop(log);
                 // The batch follows the marker in the log, so its commit includes that of the marker.
                 self.abort_orphan(orphan, now)?;
-                return self.append_to_log(batch, leader_epoch, wait, now);
+                return self.append_to_log(gathering, batch, leader_epoch, wait, now);
             }
         };
         let is_duplicate = appended.is_none_or(|appended| appended.duplicate);
@@ -176,7 +199,8 @@ impl Partition {
         }
         // A duplicate waits for the commit of its original.
         let awaited = waits.then_some(end);
-        let commit = self.finish_append(log, epoch, awaited, !is_duplicate)?;
+        let commit =
+            self.finish_append(log, epoch, awaited, Growth::of(!is_duplicate, gathering))?;
         if is_duplicate {
             self.traffic.duplicate_batches.increment(1);
         } else {
@@ -220,7 +244,7 @@ impl Partition {
         }
         let ends = awaited.iter().map(|appended| appended.last_offset.next());
         let commits = accepted.iter_mut().map(|it| &mut it.commit);
-        self.finish_appends(log, epoch, ends.zip(commits), !run.is_empty())?;
+        self.finish_appends(log, epoch, ends.zip(commits), Growth::of(!run.is_empty(), None))?;
         batches.iter().take(run.len()).for_each(|batch| self.count_produced(batch));
         Ok(accepted)
     }

@@ -54,7 +54,10 @@ impl Partition {
                 }
             })
         };
-        repair(&self.reader, &with_log, at, find, goes_on)
+        let repaired = repair(&self.reader, &with_log, at, find, goes_on);
+        // A restored marker raises the last stable offset.
+        self.waiters.wake_readers();
+        repaired
     }
 
     /// Whether readers that have met this error should wait, because another replica may have the records.
@@ -115,6 +118,7 @@ impl Partition {
                 "a batch contradicts leader-epoch-checkpoint, and no other replica can decide"
             );
             log.end_dispute(&batch, is_right).map_err(|error| self.log_failed(error))?;
+            self.waiters.wake_readers();
         }
         Ok(true)
     }

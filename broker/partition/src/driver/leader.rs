@@ -1,16 +1,31 @@
 //! The steps before and after each append of a leader, for batches and markers alike.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_storage::{AppendError, SequenceError};
 
+use super::gathering::Gathering;
 use super::log_lock::LockedLog;
 use super::partition::Partition;
 use super::waiters::Commit;
 use crate::error::PartitionError;
 use crate::state::replica::Input;
+
+/// The effect of an append on its log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Growth<'a> {
+    /// Nothing was written, as for a duplicate.
+    None,
+    /// The new records are announced at once, or with this gathering.
+    Records(Option<&'a Gathering>),
+}
+
+impl<'a> Growth<'a> {
+    pub(crate) const fn of(has_grown: bool, gathering: Option<&'a Gathering>) -> Self {
+        if has_grown { Self::Records(gathering) } else { Self::None }
+    }
+}
 
 impl Partition {
     /// Locks the log if this replica leads, and returns its epoch. An append that `waits` for its commit also needs enough
@@ -45,10 +60,10 @@ impl Partition {
         log: LockedLog<'_>,
         epoch: LeaderEpoch,
         awaited: Option<Offset>,
-        has_grown: bool,
+        growth: Growth<'_>,
     ) -> Result<Option<Commit>, PartitionError> {
         let mut commit = None;
-        self.finish_appends(log, epoch, awaited.map(|end| (end, &mut commit)), has_grown)?;
+        self.finish_appends(log, epoch, awaited.map(|end| (end, &mut commit)), growth)?;
         Ok(commit)
     }
 
@@ -58,7 +73,7 @@ impl Partition {
         mut log: LockedLog<'_>,
         epoch: LeaderEpoch,
         awaited: impl IntoIterator<Item = (Offset, &'a mut Option<Commit>)>,
-        has_grown: bool,
+        growth: Growth<'_>,
     ) -> Result<(), PartitionError> {
         let open = self.open(&mut log)?;
         let (wants_preparation, made) = (open.wants_preparation(), open.take_unprepared_appends());
@@ -72,11 +87,8 @@ impl Partition {
             }
         })?;
         drop(log);
-        if has_grown {
-            self.directory.flusher().dirty(self);
-            if self.has_followers.load(Ordering::Acquire) {
-                self.waiters.wake_replicas();
-            }
+        if let Growth::Records(gathering) = growth {
+            self.announce(gathering);
         }
         if wants_preparation {
             self.directory.preparer().wanted(self);

@@ -234,9 +234,10 @@ impl Partition {
         Ok(log_start)
     }
 
-    /// Counts the deletion, and notifies the followers so that they delete the same records.
+    /// Counts the deletion, and notifies the followers so that they delete the same records. Consumers learn the new log start.
     pub(crate) fn count_removed(&self, removed: &DeletedSegments) {
         self.directory.metrics().removed_segments.increment(removed.segments as u64);
+        self.waiters.wake_readers();
         self.waiters.wake_replicas();
     }
 

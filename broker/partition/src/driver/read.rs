@@ -59,9 +59,15 @@ pub struct Fetched {
     pub preferred_replica: Option<BrokerId>,
     /// The offset below which this reader may read.
     readable_end: Offset,
+    /// Boxed, because most partitions of a large fetch have no records.
+    records: Option<Box<FetchedRecords>>,
+}
+
+#[derive(Debug)]
+struct FetchedRecords {
+    read: Read<LogSlice>,
     /// Whether a follower has served a consumer.
     is_from_follower: bool,
-    read: Option<Read<LogSlice>>,
     traffic: Arc<TopicMetrics>,
 }
 
@@ -94,12 +100,6 @@ pub struct Found {
 }
 
 impl Partition {
-    /// Counts the changes that wake a [`Reader`](crate::Reader). Call this before a read, to tell later whether the read is
-    /// outdated.
-    pub fn changes_for_readers(&self) -> u64 {
-        self.waiters.reader_wakes()
-    }
-
     /// Reads committed records from an offset on. May block on the disk.
     pub fn fetch(&self, request: &ReadRequest) -> Result<Fetched, PartitionError> {
         self.fetch_by(request, |below| {
@@ -136,8 +136,9 @@ impl Partition {
         if request.from == ReadFrom::InSyncReplica
             && let Some(epoch) = self.serves_as_follower(request.leader_epoch)
         {
-            let fetched = self.check_follower_read(epoch, self.read_records(request, read))?;
-            return Ok(Fetched { is_from_follower: true, ..fetched });
+            let mut fetched = self.check_follower_read(epoch, self.read_records(request, read))?;
+            fetched.records.iter_mut().for_each(|records| records.is_from_follower = true);
+            return Ok(fetched);
         }
         self.check_serves(request.from, request.leader_epoch)?;
         self.read_records(request, read)
@@ -177,7 +178,10 @@ impl Partition {
         if planted(Defect::FetchOmitsAborts) {
             aborted.clear();
         }
-        let traffic = Arc::clone(self.traffic.figures());
+        let records = read.map(|read| {
+            let traffic = Arc::clone(self.traffic.figures());
+            Box::new(FetchedRecords { read, is_from_follower: false, traffic })
+        });
         Ok(Fetched {
             high_watermark,
             last_stable_offset,
@@ -185,9 +189,7 @@ impl Partition {
             log_start,
             preferred_replica: None,
             readable_end,
-            is_from_follower: false,
-            read,
-            traffic,
+            records,
         })
     }
 
@@ -372,14 +374,20 @@ impl Fetched {
         self.readable_end
     }
 
+    /// The same offsets, without the records.
+    #[must_use]
+    pub const fn without_records(&self) -> Self {
+        Self { aborted: Vec::new(), records: None, ..*self }
+    }
+
     /// The size of the records.
     pub fn bytes(&self) -> usize {
-        self.read.as_ref().map_or(0, |read| read.bytes().len())
+        self.records.as_ref().map_or(0, |records| records.read.bytes().len())
     }
 
     /// The offset at which to read on, if compaction has removed all records of these batches.
     pub fn next_if_emptied(&self) -> Option<Offset> {
-        let read = self.read.as_ref()?;
+        let read = &self.records.as_ref()?.read;
         if read.bytes().is_empty() || read.begins_with_records() {
             return None;
         }
@@ -399,14 +407,17 @@ impl Fetched {
 
     /// The records as whole batches, unchanged from the log. Counts them as sent.
     pub fn into_records(self) -> LogSlice {
-        self.traffic.fetched_bytes.increment(self.bytes() as u64);
-        if self.read.as_ref().is_some_and(Read::was_cold) {
-            self.traffic.cold_fetched_bytes.increment(self.bytes() as u64);
+        let Some(records) = self.records else { return LogSlice::default() };
+        let FetchedRecords { read, is_from_follower, traffic } = *records;
+        let bytes = read.bytes().len() as u64;
+        traffic.fetched_bytes.increment(bytes);
+        if read.was_cold() {
+            traffic.cold_fetched_bytes.increment(bytes);
         }
-        if self.is_from_follower {
-            self.traffic.follower_fetched_bytes.increment(self.bytes() as u64);
+        if is_from_follower {
+            traffic.follower_fetched_bytes.increment(bytes);
         }
-        self.traffic.fetched_records.increment(self.read.as_ref().map_or(0, Read::span));
-        self.read.map(Read::into_bytes).unwrap_or_default()
+        traffic.fetched_records.increment(read.span());
+        read.into_bytes()
     }
 }

@@ -129,6 +129,7 @@ impl Partition {
 
     /// Applies the passage of time. Returns when the next tick is due, if that is soon.
     pub fn tick(&self, now: Monotonic) -> Option<Monotonic> {
+        self.reader.expire_recent_batches();
         let mut hold_ends = None;
         let input = Input::Tick { now };
         let stepped = self.step(&input, |replica| {
@@ -229,9 +230,10 @@ impl Partition {
                         self.waiters.wake_readers();
                         continue;
                     }
+                    // Readers first, so that a fetch that follows the acknowledgement finds the notification.
+                    self.waiters.wake_readers();
                     let answered = self.waiters.committed(&self.high_watermark);
                     self.traffic.acknowledged_batches.increment(answered);
-                    self.waiters.wake_readers();
                     if self.has_redirected() {
                         self.waiters.wake_replicas();
                     }

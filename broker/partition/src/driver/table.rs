@@ -1,16 +1,18 @@
 //! The partitions that this broker holds, by topic id and number.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, RwLock};
 
 use thalweg_foundation::RwLockExt;
-use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
+use thalweg_protocol::{
+    BrokerId, DirectoryId, LeaderEpoch, PartitionIndex, TopicId, TopicPartition,
+};
 use tokio::sync::watch;
 
 use super::doubts::Doubts;
 use super::partition::Partition;
-use super::reader::Reader;
+use super::watch::Reader;
 use crate::disk::directory::Directory;
 use crate::error::PartitionError;
 use crate::placement::Placement;
@@ -26,14 +28,35 @@ enum Entry {
     NoSpace { name: String, reason: String },
 }
 
+/// By topic first, so that a lookup compares few of the long topic ids. No topic is empty.
+#[derive(Debug, Default)]
+struct Entries(BTreeMap<TopicId, BTreeMap<PartitionIndex, Entry>>);
+
+impl Entries {
+    fn get(&self, at: TopicPartition) -> Option<&Entry> {
+        self.0.get(&at.topic)?.get(&at.partition)
+    }
+
+    fn values(&self) -> impl Iterator<Item = &Entry> {
+        self.0.values().flat_map(BTreeMap::values)
+    }
+
+    fn remove(&mut self, at: TopicPartition) -> Option<Entry> {
+        let partitions = self.0.get_mut(&at.topic)?;
+        let removed = partitions.remove(&at.partition);
+        if partitions.is_empty() {
+            self.0.remove(&at.topic);
+        }
+        removed
+    }
+}
+
 /// The partitions of this broker. Read by every request, changed when the metadata changes.
 #[derive(Debug)]
 pub struct Table {
     me: BrokerId,
     directories: Vec<Arc<Directory>>,
-    entries: RwLock<BTreeMap<TopicPartition, Entry>>,
-    /// The number of known partitions of each topic, to tell an unknown topic from an unknown partition.
-    topics: RwLock<HashMap<TopicId, usize>>,
+    entries: RwLock<Entries>,
     /// The index of the last image that was applied to the partitions.
     image_applied: watch::Sender<u64>,
     /// Changes whenever a partition is added, usable or not.
@@ -46,13 +69,12 @@ pub struct Table {
 impl Table {
     /// An empty table of broker `me`.
     pub fn new(me: BrokerId, directories: Vec<Arc<Directory>>) -> Self {
-        let (entries, topics, image_applied, doubts) = Default::default();
+        let (entries, image_applied, doubts) = Default::default();
         let inserted = watch::Sender::new(());
         Self {
             me,
             directories,
             entries,
-            topics,
             image_applied,
             inserted,
             placement: None,
@@ -92,7 +114,8 @@ impl Table {
 
     /// The partition, or why it cannot be used.
     pub fn get(&self, at: TopicPartition) -> Result<Arc<Partition>, PartitionError> {
-        match self.entries.read_locked().get(&at) {
+        let entries = self.entries.read_locked();
+        match entries.get(at) {
             Some(Entry::Online(partition)) => Ok(Arc::clone(partition)),
             Some(Entry::Offline { name, reason }) => {
                 Err(PartitionError::Offline { name: name.clone(), reason: reason.clone() })
@@ -100,11 +123,11 @@ impl Table {
             Some(Entry::NoSpace { name, reason }) => {
                 Err(PartitionError::NoSpace { name: name.clone(), reason: reason.clone() })
             }
-            None => Err(self.not_here(at)),
+            None => Err(self.not_here(at, entries.0.contains_key(&at.topic))),
         }
     }
 
-    fn not_here(&self, at: TopicPartition) -> PartitionError {
+    fn not_here(&self, at: TopicPartition, knows_topic: bool) -> PartitionError {
         let elsewhere = self.placement.as_ref().and_then(|placement| placement.find(at));
         match elsewhere.filter(|found| found.leader != self.me) {
             Some(found) => PartitionError::NotLeader {
@@ -112,7 +135,7 @@ impl Table {
                 leader: found.leader,
                 epoch: found.epoch,
             },
-            None if self.knows(at.topic) => PartitionError::UnknownPartition { at },
+            None if knows_topic => PartitionError::UnknownPartition { at },
             None => PartitionError::UnknownTopic { at },
         }
     }
@@ -162,12 +185,12 @@ impl Table {
 
     /// Whether the partition is here, usable or not.
     pub fn contains(&self, at: TopicPartition) -> bool {
-        self.entries.read_locked().contains_key(&at)
+        self.entries.read_locked().get(at).is_some()
     }
 
     /// Whether the partition is here, but its disk, folder or log cannot be used.
     pub fn is_offline(&self, at: TopicPartition) -> bool {
-        match self.entries.read_locked().get(&at) {
+        match self.entries.read_locked().get(at) {
             Some(Entry::Online(partition)) => partition.offline_reason().is_some(),
             entry => matches!(entry, Some(Entry::Offline { .. })),
         }
@@ -175,7 +198,7 @@ impl Table {
 
     /// Whether the partition is led or followed here in this epoch or a later one, or is known to be offline.
     pub fn is_served(&self, at: TopicPartition, epoch: LeaderEpoch) -> bool {
-        match self.entries.read_locked().get(&at) {
+        match self.entries.read_locked().get(at) {
             Some(Entry::Online(partition)) => {
                 partition.leads_in(epoch)
                     || partition.follows_in(epoch)
@@ -244,30 +267,14 @@ impl Table {
 
     /// Removes a partition.
     pub fn remove(&self, at: TopicPartition) -> Option<Arc<Partition>> {
-        let removed = self.entries.write_locked().remove(&at)?;
-        let mut topics = self.topics.write_locked();
-        if let Some(count) = topics.get_mut(&at.topic) {
-            *count -= 1;
-            if *count == 0 {
-                topics.remove(&at.topic);
-            }
-        }
-        match removed {
+        match self.entries.write_locked().remove(at)? {
             Entry::Online(partition) => Some(partition),
             Entry::Offline { .. } | Entry::NoSpace { .. } => None,
         }
     }
 
     fn put(&self, at: TopicPartition, entry: Entry) {
-        let before = self.entries.write_locked().insert(at, entry);
-        if before.is_none() {
-            let mut topics = self.topics.write_locked();
-            *topics.entry(at.topic).or_default() += 1;
-        }
+        self.entries.write_locked().0.entry(at.topic).or_default().insert(at.partition, entry);
         self.inserted.send_replace(());
-    }
-
-    fn knows(&self, topic: TopicId) -> bool {
-        self.topics.read_locked().contains_key(&topic)
     }
 }

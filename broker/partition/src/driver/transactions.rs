@@ -14,6 +14,7 @@ use thalweg_protocol::{
 };
 use thalweg_storage::{AppendedMarker, OpenTransaction};
 
+use super::leader::Growth;
 use super::log_lock::LockedLog;
 use super::partition::Partition;
 use super::waiters::Commit;
@@ -94,7 +95,8 @@ impl Partition {
             waits &= !duplicate;
         }
         let awaited = waits.then(|| offset.next());
-        let commit = self.finish_append(log, leader_epoch, awaited, !duplicate)?;
+        let commit =
+            self.finish_append(log, leader_epoch, awaited, Growth::of(!duplicate, None))?;
         if !duplicate {
             self.traffic.produced_batches.increment(1);
         }

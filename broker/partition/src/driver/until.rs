@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use thalweg_protocol::{LeaderEpoch, Offset};
-use tokio::sync::Notify;
 
 use super::partition::Partition;
-use super::waiters::Waiters;
+use super::watch::Reader;
 use crate::error::PartitionError;
 use crate::state::leader::Leader;
 
@@ -21,13 +20,16 @@ impl Partition {
     }
 
     /// Waits until [`Partition::knows_high_watermark`]. The caller has to set a deadline.
-    pub async fn high_watermark_known(&self) {
+    pub async fn high_watermark_known(self: &Arc<Self>) {
         self.until(|| self.knows_high_watermark()).await;
     }
 
     /// Waits until every in-sync replica has deleted the records below `log_start`, or until this one no longer leads. The
     /// caller has to set a deadline.
-    pub async fn deleted_in_sync(&self, log_start: Offset) -> Result<(), PartitionError> {
+    pub async fn deleted_in_sync(
+        self: &Arc<Self>,
+        log_start: Offset,
+    ) -> Result<(), PartitionError> {
         let starts_there = |leader: &Leader| leader.all_start_at(log_start);
         let is_over = || {
             let replica = self.replica.lock();
@@ -37,34 +39,14 @@ impl Partition {
         self.check_leads(LeaderEpoch::UNCHECKED).map(drop)
     }
 
-    async fn until(&self, holds: impl Fn() -> bool) {
+    async fn until(self: &Arc<Self>, holds: impl Fn() -> bool) {
         if holds() {
             return;
         }
-        let waiter = WaiterGuard::join(&self.waiters);
+        let reader = Reader::new(vec![Arc::clone(self)]);
         // Check again after each registration: a change may have come just before it.
         while !holds() {
-            waiter.woken.notified().await;
+            reader.changed().await;
         }
-    }
-}
-
-/// A registration as a reader to wake; ends when it is dropped.
-struct WaiterGuard<'a> {
-    waiters: &'a Waiters,
-    woken: Arc<Notify>,
-}
-
-impl<'a> WaiterGuard<'a> {
-    fn join(waiters: &'a Waiters) -> Self {
-        let woken = Arc::new(Notify::new());
-        waiters.join(&woken);
-        Self { waiters, woken }
-    }
-}
-
-impl Drop for WaiterGuard<'_> {
-    fn drop(&mut self) {
-        self.waiters.leave(&self.woken);
     }
 }

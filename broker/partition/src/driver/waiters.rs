@@ -4,14 +4,14 @@
 //! dropped.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{ErrorCode, Offset};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 
-use super::growth::GrowthListener;
+use super::changes::Listeners;
 
 /// The outcome for records whose commit a producer waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,10 +48,8 @@ pub type Commit = oneshot::Receiver<Outcome>;
 #[derive(Debug, Default)]
 pub struct Waiters {
     commits: Mutex<VecDeque<(Offset, oneshot::Sender<Outcome>)>>,
-    readers: Mutex<Vec<Arc<Notify>>>,
-    /// The number of calls of [`Waiters::wake_readers`].
-    reader_wakes: AtomicU64,
-    replicas: Mutex<Vec<Arc<GrowthListener>>>,
+    pub(crate) readers: Listeners,
+    pub(crate) replicas: Listeners,
 }
 
 impl Waiters {
@@ -103,54 +101,14 @@ impl Waiters {
         }
     }
 
-    /// Wakes all registered readers.
+    /// Notifies consumers that a read may have another result now.
     pub fn wake_readers(&self) {
-        self.reader_wakes.fetch_add(1, Ordering::Release);
-        for reader in self.readers.locked().iter() {
-            reader.notify_one();
-        }
-    }
-
-    pub(crate) fn reader_wakes(&self) -> u64 {
-        self.reader_wakes.load(Ordering::Acquire)
-    }
-
-    /// Registers a reader until [`Waiters::leave`].
-    pub fn join(&self, reader: &Arc<Notify>) {
-        register(&self.readers, reader);
-    }
-
-    /// Removes a reader.
-    pub fn leave(&self, reader: &Arc<Notify>) {
-        forget(&self.readers, reader);
+        self.readers.wake();
     }
 
     /// Notifies the sessions of followers that the log has changed.
     pub fn wake_replicas(&self) {
-        for session in self.replicas.locked().iter() {
-            session.changed();
-        }
-    }
-
-    /// Registers a follower's session until [`Waiters::leave_replica`]. It is notified of appends, not of the high watermark.
-    pub fn join_replica(&self, session: &Arc<GrowthListener>) {
-        register(&self.replicas, session);
-    }
-
-    /// Removes a follower's session.
-    pub fn leave_replica(&self, session: &Arc<GrowthListener>) {
-        forget(&self.replicas, session);
-    }
-}
-
-fn register<T>(registered: &Mutex<Vec<Arc<T>>>, waiter: &Arc<T>) {
-    registered.locked().push(Arc::clone(waiter));
-}
-
-fn forget<T>(registered: &Mutex<Vec<Arc<T>>>, waiter: &Arc<T>) {
-    let mut registered = registered.locked();
-    if let Some(place) = registered.iter().position(|other| Arc::ptr_eq(other, waiter)) {
-        registered.swap_remove(place);
+        self.replicas.wake();
     }
 }
 
@@ -176,14 +134,5 @@ mod tests {
         let mut commit = waiters.wait_for_commit(Offset::new(1));
         waiters.fail();
         assert_eq!(commit.try_recv(), Ok(Outcome::Unknown));
-    }
-
-    #[test]
-    fn a_reader_that_left_is_forgotten() {
-        let waiters = Waiters::default();
-        let reader = Arc::new(Notify::new());
-        waiters.join(&reader);
-        waiters.leave(&reader);
-        assert_eq!(Arc::strong_count(&reader), 1);
     }
 }

@@ -1,12 +1,11 @@
-//! Reads the partitions of a fetch. Most partitions of a large fetch are idle, so a fetch that waits reads such a partition again
-//! only after the partition has changed.
+//! Reads the partitions of a fetch. Most partitions of a large fetch are idle, so a partition without records is read again only
+//! after it has changed.
 
-use std::sync::Arc;
-
-use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_protocol::{ErrorCode, LeaderEpoch, TopicPartition};
 
 use super::{Item, Request, Response};
 use crate::api::in_pool::ITEMS_AT_ONCE;
+use crate::api::standing_fetch::{Position, StandingFetch, WatchedPartitions};
 use crate::api::superseded::refuse_doubted;
 use crate::api::{Context, Failure, Guard, Operation, Services};
 use crate::partition::{Fetched, Partition, PartitionError, ReadRequest, Table};
@@ -16,17 +15,22 @@ const EMPTIED_READS_MAX: usize = 1_000;
 
 /// The latest read of each partition of a request.
 pub(super) struct Attempt {
+    watched: Box<WatchedPartitions>,
     items: Vec<(TopicPartition, Result<Fetched, Failure>)>,
-    /// One for each item; `None` if its partition is not here.
-    sources: Vec<Option<Source>>,
+    links: Vec<Link>,
+    /// The places of the items that the next update reads: all that are not known to be idle.
+    active: Vec<usize>,
     bytes: usize,
     failed: bool,
 }
 
-/// A partition, and its [count of changes](Partition::changes_for_readers) before a read.
-struct Source {
-    partition: Arc<Partition>,
-    changes: u64,
+/// Leads from a changed partition to all its places in the request, since a client may name a partition several times.
+#[derive(Clone, Copy)]
+enum Link {
+    /// The item's partition is not watched yet.
+    Missing,
+    First,
+    After(usize),
 }
 
 /// Reads one partition. Returns `None` if the read would have to wait for the disk and must not.
@@ -34,78 +38,109 @@ type Reading = fn(&Partition, &ReadRequest) -> Result<Option<Fetched>, Partition
 
 impl Attempt {
     /// An attempt that has read nothing yet.
-    pub(super) fn new(request: &Request) -> Self {
+    pub(super) fn new(request: &Request, mut watched: Box<WatchedPartitions>) -> Self {
         let count = request.items.len();
-        Self {
-            items: Vec::with_capacity(count),
-            sources: Vec::with_capacity(count),
-            bytes: 0,
-            failed: false,
+        let (mut items, mut links) = (Vec::with_capacity(count), Vec::with_capacity(count));
+        let mut active = Vec::new();
+        // A notification comes a moment after its change, so a fetch that does not wait reads everything.
+        let waits = !request.wait_max.is_zero() && request.bytes_min > 0;
+        for (place, item) in request.items.iter().enumerate() {
+            let named = watched.name(item.partition, place);
+            links.push(named.map_or(Link::Missing, |(_, earlier)| Link::after(earlier)));
+            let idle = named.filter(|_| waits).and_then(|it| it.0.idle_at(position(request, item)));
+            active.extend(idle.is_none().then_some(place));
+            let unread = || Failure::new(ErrorCode::Internal, String::new());
+            items.push((item.partition, idle.ok_or_else(unread)));
         }
+        Self { watched, items, links, active, bytes: 0, failed: false }
     }
 
     /// Returns false if the reads would wait for the disk, or keep a worker thread from other connections for long. Then the
     /// attempt is incomplete until [`update_blocking`](Self::update_blocking).
     pub(super) fn update_now(&mut self, table: &Table, request: &Request) -> bool {
-        request.items.len() <= ITEMS_AT_ONCE && self.update(table, request, Partition::fetch_now)
+        self.add_changed(table);
+        self.active.len() <= ITEMS_AT_ONCE && self.update(table, request, Partition::fetch_now)
     }
 
     pub(super) fn update_blocking(&mut self, table: &Table, request: &Request) {
+        self.add_changed(table);
         let is_read =
             self.update(table, request, |partition, wanted| partition.fetch(wanted).map(Some));
         assert!(is_read, "a read that may block covers every partition");
     }
 
+    fn add_changed(&mut self, table: &Table) {
+        let doubted = table.doubts().get();
+        for mut place in self.watched.take_changed(doubted.partitions.iter().copied()) {
+            self.active.push(place);
+            while let Link::After(earlier) = self.links[place] {
+                self.active.push(earlier);
+                place = earlier;
+            }
+        }
+        // Earlier partitions have the first claim on the bytes of the response.
+        self.active.sort_unstable();
+        self.active.dedup();
+    }
+
     /// Returns false if `reading` returns `None` for a partition.
     fn update(&mut self, table: &Table, request: &Request, reading: Reading) -> bool {
         (self.bytes, self.failed) = (0, false);
-        for (index, item) in request.items.iter().enumerate() {
-            if self.is_still_idle(index, item) && !table.doubts().contains(item.partition) {
-                continue;
-            }
-            let (wanted, mut source) = (self.wanted(request, item), None);
-            let outcome = table.ask(item.partition, |partition| {
-                let changes = partition.changes_for_readers();
-                source = Some(Source { partition: Arc::clone(partition), changes });
-                Ok(match reading(partition, &wanted)? {
-                    Some(first) if request.accepts_gaps => {
-                        skip_emptied(partition, wanted, reading, first)
-                    }
-                    first => first,
-                })
-            });
-            let Some(outcome) = outcome.transpose() else { return false };
-            let outcome = outcome.map_err(Failure::from).and_then(|mut fetched| {
-                // Committed records are valid whoever leads now, but later ones may be on another broker.
-                if item.offset >= fetched.readable_end() {
-                    refuse_doubted(table, item.partition)?;
-                }
-                fetched.preferred_replica = item.preferred_replica;
-                Ok(fetched)
-            });
+        for index in 0..self.active.len() {
+            let place = self.active[index];
+            let Some(outcome) = self.read(table, request, place, reading).transpose() else {
+                return false;
+            };
             match &outcome {
                 Ok(fetched) => self.bytes += fetched.bytes(),
                 Err(_) => self.failed = true,
             }
-            if index < self.items.len() {
-                (self.items[index].1, self.sources[index]) = (outcome, source);
-            } else {
-                self.items.push((item.partition, outcome));
-                self.sources.push(source);
-            }
+            self.items[place].1 = outcome;
         }
+        self.active.retain(|&place| {
+            !self.items[place].1.as_ref().is_ok_and(|it| is_idle(&request.items[place], it))
+        });
         true
     }
 
-    /// Whether the partition had no records for the item, and has not changed since.
-    fn is_still_idle(&self, index: usize, item: &Item) -> bool {
-        let (Some((_, Ok(fetched))), Some(Some(source))) =
-            (self.items.get(index), self.sources.get(index))
-        else {
-            return false;
-        };
-        item.offset >= fetched.readable_end()
-            && source.partition.changes_for_readers() == source.changes
+    fn read(
+        &mut self,
+        table: &Table,
+        request: &Request,
+        place: usize,
+        reading: Reading,
+    ) -> Result<Option<Fetched>, Failure> {
+        let item = &request.items[place];
+        let wanted = self.wanted(request, item);
+        let fetched = table.ask(item.partition, |partition| {
+            let slot = self.watched.watch(partition);
+            // A follower does not notify its readers of all changes that end its service.
+            let leads = partition.leads_in(LeaderEpoch::FIRST);
+            let fetched = match reading(partition, &wanted)? {
+                Some(first) if request.accepts_gaps => {
+                    skip_emptied(partition, wanted, reading, first)
+                }
+                first => first,
+            };
+            Ok(fetched.map(|mut fetched| {
+                fetched.preferred_replica = item.preferred_replica;
+                if leads && is_idle(item, &fetched) {
+                    slot.set_idle(position(request, item), &fetched);
+                }
+                fetched
+            }))
+        });
+        if matches!(self.links[place], Link::Missing)
+            && let Some((_, earlier)) = self.watched.name(item.partition, place)
+        {
+            self.links[place] = Link::after(earlier);
+        }
+        let fetched = fetched?;
+        // Committed records are valid whoever leads now, but later ones may be on another broker.
+        if fetched.as_ref().is_some_and(|fetched| is_idle(item, fetched)) {
+            refuse_doubted(table, item.partition)?;
+        }
+        Ok(fetched)
     }
 
     /// The read for an item, within the bytes that the earlier items have left.
@@ -124,10 +159,9 @@ impl Attempt {
         }
     }
 
-    pub(super) fn partitions(&self) -> Vec<Arc<Partition>> {
-        let mut partitions = Vec::with_capacity(self.sources.len());
-        partitions.extend(self.sources.iter().flatten().map(|it| Arc::clone(&it.partition)));
-        partitions
+    /// Waits until an update may have another result.
+    pub(super) async fn changed(&self) {
+        self.watched.changed().await;
     }
 
     /// Whether the fetch has no reason to wait.
@@ -135,7 +169,8 @@ impl Attempt {
         self.failed || self.bytes >= request.bytes_min || request.wait_max.is_zero()
     }
 
-    pub(super) fn into_response(self) -> Response {
+    pub(super) fn into_response(self, standing: &StandingFetch) -> Response {
+        standing.keep(self.watched);
         Response { items: self.items }
     }
 
@@ -149,8 +184,24 @@ impl Attempt {
                 }
             }
         }
-        self.into_response()
+        self.into_response(&context.standing_fetch)
     }
+}
+
+impl Link {
+    fn after(earlier: Option<usize>) -> Self {
+        earlier.map_or(Self::First, Self::After)
+    }
+}
+
+const fn position(request: &Request, item: &Item) -> Position {
+    let Item { offset, leader_epoch, last_epoch, preferred_replica, .. } = *item;
+    Position { offset, leader_epoch, last_epoch, isolation: request.isolation, preferred_replica }
+}
+
+/// Whether the partition has no records for the item.
+fn is_idle(item: &Item, fetched: &Fetched) -> bool {
+    item.offset >= fetched.readable_end()
 }
 
 /// Reads on while `fetched` has no records, or returns `None` if `reading` does. A read ends with its segment, and compaction
@@ -172,3 +223,6 @@ fn skip_emptied(
     }
     Some(fetched)
 }
+
+#[cfg(test)]
+mod tests;

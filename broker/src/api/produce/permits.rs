@@ -8,8 +8,18 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, ProducerPair, TransactionNumber};
 use thalweg_storage::CheckedBatch;
 
 use super::Transaction;
-use crate::api::{Failure, Services};
-use crate::partition::{Accepted, Partition};
+use crate::api::{AppendQueue, Failure, Services};
+use crate::partition::{Accepted, Gathering, Partition};
+
+/// How long permitted batches wait for the permit of the connection's next request.
+const NEXT_PERMIT_WAIT_MAX: Duration = Duration::from_millis(2);
+
+/// Lets the batches of consecutive requests share a sync. librdkafka sends a request for each partition of a transaction.
+pub(super) struct PermittedRound {
+    /// Has the batches of the previous request.
+    pub(super) earlier: Option<Arc<Gathering>>,
+    pub(super) queue: AppendQueue,
+}
 
 /// A batch that needs a permit, and its place in the response.
 pub(super) struct Unpermitted {
@@ -32,6 +42,7 @@ pub(super) async fn append_permitted(
     services: &Services,
     transaction: &Transaction,
     batches: Vec<Unpermitted>,
+    PermittedRound { earlier, queue }: PermittedRound,
     timeout: Duration,
 ) -> Vec<(usize, Arc<Partition>, Result<Accepted, Failure>)> {
     let Some(pair) = batches.first().map(Unpermitted::pair) else { return Vec::new() };
@@ -41,11 +52,16 @@ pub(super) async fn append_permitted(
     let permit = services.groups.permit(id, pair, *enlists, partitions, timeout).await;
     let permit = permit.map_err(|error| Failure::from(error).shortened());
     let now = services.clock.wall();
+    let gathering = earlier.unwrap_or_else(|| services.pacer.gather_for(NEXT_PERMIT_WAIT_MAX));
+    queue.keep_permitted(Arc::clone(&gathering));
     let append = |unpermitted: Unpermitted| {
         let number = number_for(&unpermitted, pair, &permit);
         let Unpermitted { place, partition, leader_epoch, batch } = unpermitted;
         let result = number.and_then(|number| {
-            Ok(partition.append(&batch.permitted(number), leader_epoch, true, now)?)
+            let batch = batch.permitted(number);
+            let attempt =
+                partition.try_append_in(Some(&gathering), &batch, leader_epoch, true, now);
+            Ok(attempt?.accepted(&partition)?)
         });
         (place, partition, result)
     };

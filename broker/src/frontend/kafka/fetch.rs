@@ -51,7 +51,8 @@ fn translate_begun(
     context: &RequestContext<'_, FetchRequest>,
 ) -> (Request, impl FnOnce(Result<Response, Failure>) -> Reply<FetchResponse> + use<>) {
     let mut asked = RequestedPartitions::new(context, Operation::Read).hiding_internal_topics();
-    let mut items = Vec::new();
+    let count = message.topics.iter().map(|topic| topic.partitions.len()).sum();
+    let mut items = Vec::with_capacity(count);
     for topic in message.topics {
         let id = asked.topic(&context.view, topic.topic, topic.topic_id);
         items.extend(topic.partitions.into_iter().map(|partition| Item {

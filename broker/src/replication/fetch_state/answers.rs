@@ -7,7 +7,7 @@ use super::{FetchState, FollowerStep};
 use crate::base::Monotonic;
 use crate::partition::ReplicaPosition;
 use crate::replication::backoff::Backoff;
-use crate::replication::messages::{FetchId, ReplicaAnswer, ReplicaFetched};
+use crate::replication::messages::{FetchId, ReplicaAnswer, ReplicaFetched, SyncedEnd};
 
 impl FetchState {
     /// Handles the response to a fetch: returns the steps for each log, in order. A repeated response, or one to an
@@ -26,6 +26,7 @@ impl FetchState {
             self.begin_session();
             return Vec::new();
         }
+        self.sync_wait.responded(fetched.record_bytes(), now);
         let mut steps = Vec::with_capacity(fetched.answers.len());
         for (at, answer) in fetched.answers {
             self.take(at, answer, id, now, &mut steps);
@@ -128,14 +129,18 @@ impl FetchState {
         }
     }
 
-    /// Records that more of a log was synced. The leader is informed immediately by a separate report, and again by the
-    /// next fetch, because a report may be lost, or arrive before the fetch that acknowledges the records.
+    /// Records that more of a log was synced. The next fetch informs the leader. If that fetch is not due yet, a
+    /// [report](Self::report) does so first; a report may be lost, or arrive before the fetch that acknowledges the records.
     pub fn synced(&mut self, at: TopicPartition, epoch: LeaderEpoch, synced_end: Offset) {
+        self.unreported.insert(at, SyncedEnd { leader_epoch: epoch, offset: synced_end });
         let Some(followed) = self.partitions.get_mut(&at) else { return };
         let position = &mut followed.position;
         let synced_end = synced_end.min(position.log_end);
         if position.leader_epoch == epoch {
             position.synced_end = position.synced_end.max(synced_end);
+            if position.synced_end == position.log_end {
+                self.sync_wait.remove(at);
+            }
             if followed
                 .last_sent
                 .is_some_and(|(_, last_sent)| last_sent.synced_end < position.synced_end)

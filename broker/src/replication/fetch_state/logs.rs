@@ -6,7 +6,7 @@ use thalweg_protocol::TopicPartition;
 
 use super::{FetchState, FollowerStep};
 use crate::base::Monotonic;
-use crate::partition::{Partition, PartitionError, ReplicaPosition};
+use crate::partition::{Durability, Partition, PartitionError, ReplicaPosition};
 
 /// Why a follower does not go on at once after a step.
 #[derive(Debug)]
@@ -61,6 +61,7 @@ impl FetchState {
                 format!("the leader lacks committed records below offset {high_watermark}")
             }
             Ok(position) => {
+                self.await_sync(at, &position, partition.durability(), now);
                 self.moved(at, position, now);
                 return None;
             }
@@ -76,5 +77,28 @@ impl FetchState {
         };
         self.forget(at);
         Some(Setback::Halted(reason))
+    }
+
+    /// Lets the next fetch wait for the sync of a log that has grown to `position`, if its commit needs that sync.
+    pub(super) fn await_sync(
+        &mut self,
+        at: TopicPartition,
+        position: &ReplicaPosition,
+        durability: Durability,
+        now: Monotonic,
+    ) {
+        let Some(followed) = self.partitions.get(&at) else { return };
+        if position.log_end <= followed.position.log_end {
+            return;
+        }
+        match durability {
+            Durability::Replicated => self.sync_wait.suspend(now),
+            // A log that is catching up has more to fetch.
+            Durability::Synced if position.log_end < followed.leader_high_watermark => {
+                self.sync_wait.end();
+            }
+            Durability::Synced if position.synced_end < position.log_end => self.sync_wait.add(at),
+            Durability::Synced => {}
+        }
     }
 }

@@ -109,7 +109,7 @@ fn unresponsive_leader_gets_a_pause() {
     let fetch = state.next(at(0)).unwrap();
     state.fetch_failed(fetch.id(), at(100));
     assert_eq!(state.next(at(119)), None);
-    assert_eq!(state.broker_paused_until(), at(120));
+    assert_eq!(state.paused_until(), at(120));
     let again = state.next(at(120)).unwrap();
     assert_eq!((again.session, again.sequence, named(&again).len()), (2, 0, 1));
     assert!(state.answered(fetch.id(), records(&[(0, 0)]), at(130)).is_empty(), "too late");

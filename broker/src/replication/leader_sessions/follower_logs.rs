@@ -9,15 +9,15 @@
 //! ```
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use crate::base::Monotonic;
 use crate::partition::{
-    Follower, Growth, GrowthListener, HistoryCheck, Partition, PartitionError, ReplicaPosition,
-    ReplicaRecords, Table,
+    Changes, Follower, HistoryCheck, Partition, PartitionError, ReplicaPosition, ReplicaRecords,
+    Table, Watch, Watched,
 };
 use crate::replication::messages::ReplicaAnswer;
 
@@ -45,8 +45,7 @@ struct FollowerLog {
     is_sent: bool,
     /// The time at which the leader's offsets are sent even if there are no records.
     offsets_due: Option<Monotonic>,
-    partition: Weak<Partition>,
-    listener: Arc<GrowthListener>,
+    watch: Watch,
 }
 
 /// A log for which there may be something to send.
@@ -87,7 +86,7 @@ impl Candidate {
 pub(super) struct FollowerLogs {
     follower: Follower,
     table: Arc<Table>,
-    growth: Arc<Growth>,
+    changes: Arc<Changes>,
     logs: HashMap<TopicPartition, FollowerLog>,
     ready: BTreeSet<TopicPartition>,
     /// Logs that are catching up. Kept apart, because there may be thousands, and live traffic must not check them.
@@ -100,13 +99,13 @@ pub(super) struct FollowerLogs {
 }
 
 impl FollowerLogs {
-    pub(super) fn new(follower: Follower, table: Arc<Table>, growth: Arc<Growth>) -> Self {
+    pub(super) fn new(follower: Follower, table: Arc<Table>, changes: Arc<Changes>) -> Self {
         let (logs, ready, behind, offsets_due, positions_received) = Default::default();
         let waits_due = Monotonic::ZERO;
         Self {
             follower,
             table,
-            growth,
+            changes,
             logs,
             ready,
             behind,
@@ -162,21 +161,17 @@ impl FollowerLogs {
     ) {
         self.positions_received += 1;
         let is_continued = self.logs.get(&at).is_some_and(|log| {
-            log.position.leader_epoch == position.leader_epoch
-                && std::ptr::eq(log.partition.as_ptr(), Arc::as_ptr(partition))
+            log.position.leader_epoch == position.leader_epoch && log.watch.is_of(partition)
         });
         if !is_continued {
             self.forget(at);
-            let listener = Arc::new(GrowthListener::new(at, Arc::clone(&self.growth)));
-            partition.waiters().join_replica(&listener);
             let log = FollowerLog {
                 position: *position,
                 position_number: self.positions_received,
                 last_sent: None,
                 is_sent: false,
                 offsets_due: None,
-                partition: Arc::downgrade(partition),
-                listener,
+                watch: Watch::new(partition, Watched::Appends, &self.changes),
             };
             self.logs.insert(at, log);
         }
@@ -220,9 +215,9 @@ impl FollowerLogs {
 
     /// The logs for which there may be something to send. Afterwards each must be put back or marked as answered.
     pub(super) fn take_ready(&mut self) -> Vec<Candidate> {
-        for at in self.growth.take() {
+        for at in self.changes.take() {
             if let Some(log) = self.logs.get(&at) {
-                log.listener.take();
+                log.watch.rearm();
                 self.ready.insert(at);
             }
         }
@@ -246,7 +241,7 @@ impl FollowerLogs {
     fn candidate(&self, at: TopicPartition) -> Option<Candidate> {
         let log = self.logs.get(&at).filter(|log| !log.is_sent)?;
         // A partition that no longer exists has refused its followers, or its topic was deleted.
-        let partition = log.partition.upgrade()?;
+        let partition = log.watch.partition()?;
         let FollowerLog { position, position_number, last_sent, .. } = *log;
         Some(Candidate { at, position, position_number, partition, last_sent })
     }
@@ -317,9 +312,6 @@ impl FollowerLogs {
         if let Some(due) = log.offsets_due {
             self.offsets_due.remove(&(due, at));
         }
-        if let Some(partition) = log.partition.upgrade() {
-            partition.waiters().leave_replica(&log.listener);
-        }
     }
 
     /// Removes all partitions when the session ends.
@@ -328,12 +320,6 @@ impl FollowerLogs {
         for at in all {
             self.forget(at);
         }
-    }
-}
-
-impl Drop for FollowerLogs {
-    fn drop(&mut self) {
-        self.forget_all();
     }
 }
 

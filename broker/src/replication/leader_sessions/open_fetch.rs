@@ -72,7 +72,7 @@ impl OpenFetch {
 
     /// Waits until there may be something to send.
     pub async fn woken(&self) {
-        self.session.growth().woken().await;
+        self.session.changes().woken().await;
     }
 
     /// Returns the response if there is something to send, or if a later fetch has replaced this one.
@@ -82,7 +82,7 @@ impl OpenFetch {
             let is_closed = state.is_closed();
             drop(state);
             // The notification may have been for the later fetch.
-            self.session.growth().wake();
+            self.session.changes().wake();
             return Some(if is_closed { ReplicaFetched::session_lost() } else { self.take(now) });
         }
         let candidates = state.logs.take_ready();

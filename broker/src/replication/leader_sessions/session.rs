@@ -7,7 +7,7 @@ use thalweg_protocol::{LeaderEpoch, TopicPartition};
 
 use super::follower_logs::FollowerLogs;
 use crate::base::Monotonic;
-use crate::partition::{Follower, Growth, Table};
+use crate::partition::{Changes, Follower, Table};
 use crate::replication::fetch_state::OUTSTANDING_MAX;
 use crate::replication::messages::{ReplicaAnswer, ReplicaFetch};
 
@@ -20,7 +20,7 @@ const STATE_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub(super) struct Session {
     follower: Follower,
     number: u64,
-    growth: Arc<Growth>,
+    changes: Arc<Changes>,
     pub(super) state: Mutex<State>,
 }
 
@@ -57,8 +57,8 @@ impl State {
 
 impl Session {
     pub(super) fn new(fetch: &ReplicaFetch, table: Arc<Table>, now: Monotonic) -> Self {
-        let growth = Arc::new(Growth::default());
-        let logs = FollowerLogs::new(fetch.follower, table, Arc::clone(&growth));
+        let changes = Arc::new(Changes::default());
+        let logs = FollowerLogs::new(fetch.follower, table, Arc::clone(&changes));
         let state = State {
             next: 0,
             is_closed: false,
@@ -69,7 +69,7 @@ impl Session {
             logs,
         };
         let (follower, number) = (fetch.follower, fetch.session);
-        Self { follower, number, growth, state: Mutex::new(state) }
+        Self { follower, number, changes, state: Mutex::new(state) }
     }
 
     pub(super) const fn follower(&self) -> Follower {
@@ -80,8 +80,8 @@ impl Session {
         self.number
     }
 
-    pub(super) const fn growth(&self) -> &Arc<Growth> {
-        &self.growth
+    pub(super) const fn changes(&self) -> &Arc<Changes> {
+        &self.changes
     }
 
     pub(super) fn last_fetch(&self) -> Monotonic {
@@ -120,7 +120,7 @@ impl Session {
         state.logs.keep_waiting(now);
         drop(state);
         // Let the previous fetch notice that it was replaced.
-        self.growth.wake();
+        self.changes.wake();
         Some(answers)
     }
 
@@ -140,7 +140,7 @@ impl Session {
         state.is_closed = true;
         state.logs.forget_all();
         drop(state);
-        self.growth.wake();
+        self.changes.wake();
     }
 }
 

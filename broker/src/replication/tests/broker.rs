@@ -24,19 +24,19 @@ use crate::partition::{
     Leadership, Member, Partition, Parts, Replica, Settings, SteppedDirectory, Table,
 };
 use crate::replication::messages::{ReplicaFetched, ReplicaSynced, SyncedEnd};
-use crate::replication::{FetchId, FetchOptions, FetchState, LeaderSessions};
+use crate::replication::{FetchId, FetchOptions, FetchState, FollowerStep, LeaderSessions};
 
 const NOW: TimestampMs = TimestampMs::new(1_000_000);
 
 /// One of two brokers.
 #[derive(Debug)]
-pub(in crate::replication) struct Broker {
-    pub(in crate::replication) me: Follower,
-    pub(in crate::replication) table: Arc<Table>,
-    pub(in crate::replication) sessions: LeaderSessions,
+pub(crate) struct Broker {
+    pub(crate) me: Follower,
+    pub(crate) table: Arc<Table>,
+    pub(crate) sessions: LeaderSessions,
     /// The partitions that it follows on the other broker.
-    pub(in crate::replication) fetches: FetchState,
-    pub(in crate::replication) disk: SimDisk,
+    pub(crate) fetches: FetchState,
+    pub(crate) disk: SimDisk,
     clock: Arc<ManualClock>,
     background: SteppedDirectory,
     reports: Arc<Reports>,
@@ -62,12 +62,12 @@ impl FollowerEvents for Reports {
     }
 }
 
-pub(in crate::replication) fn partition(index: i32) -> TopicPartition {
+pub(crate) fn partition(index: i32) -> TopicPartition {
     TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(index))
 }
 
 /// The leadership of a partition with in-sync replicas on brokers 1 and 2.
-pub(in crate::replication) fn both_in_sync(epoch: LeaderEpoch) -> Leadership {
+pub(crate) fn both_in_sync(epoch: LeaderEpoch) -> Leadership {
     let both = vec![BrokerId::new(1), BrokerId::new(2)];
     Leadership {
         epoch,
@@ -83,7 +83,7 @@ pub(in crate::replication) fn both_in_sync(epoch: LeaderEpoch) -> Leadership {
 
 impl Broker {
     /// Creates empty replicas of `partitions` partitions, without roles.
-    pub(in crate::replication) fn new(
+    pub(crate) fn new(
         id: i32,
         partitions: i32,
         durability: Durability,
@@ -94,7 +94,7 @@ impl Broker {
     }
 
     /// Like [`new`](Self::new), for a topic with these settings.
-    pub(in crate::replication) fn with_settings(
+    pub(crate) fn with_settings(
         id: i32,
         partitions: i32,
         settings: &Settings,
@@ -144,31 +144,26 @@ impl Broker {
         Self { me, table, sessions, fetches, disk, clock, background, reports, proposals }
     }
 
-    pub(in crate::replication) fn now(&self) -> Monotonic {
+    pub(crate) fn now(&self) -> Monotonic {
         self.clock.now()
     }
 
-    pub(in crate::replication) fn wall(&self) -> TimestampMs {
+    pub(crate) fn wall(&self) -> TimestampMs {
         self.clock.wall()
     }
 
-    pub(in crate::replication) fn replica(&self, at: TopicPartition) -> Arc<Partition> {
+    pub(crate) fn replica(&self, at: TopicPartition) -> Arc<Partition> {
         self.table.get(at).unwrap()
     }
 
     /// Leads with both brokers in sync.
-    pub(in crate::replication) fn lead(&mut self, at: TopicPartition, epoch: i32) {
+    pub(crate) fn lead(&mut self, at: TopicPartition, epoch: i32) {
         let leadership = both_in_sync(LeaderEpoch::new(epoch));
         self.replica(at).lead(&leadership, self.now()).unwrap();
         self.fetches.forget(at);
     }
 
-    pub(in crate::replication) fn follow(
-        &mut self,
-        at: TopicPartition,
-        leader: BrokerId,
-        epoch: i32,
-    ) {
+    pub(crate) fn follow(&mut self, at: TopicPartition, leader: BrokerId, epoch: i32) {
         let epoch = LeaderEpoch::new(epoch);
         // Treat every change of the leader as unclean, because logs may lose records here.
         let following = Following { leader, epoch, unclean_epoch: epoch };
@@ -178,12 +173,12 @@ impl Broker {
     }
 
     /// The ISR that it has proposed since the last call.
-    pub(in crate::replication) fn take_proposal(&self, at: TopicPartition) -> Option<IsrProposal> {
+    pub(crate) fn take_proposal(&self, at: TopicPartition) -> Option<IsrProposal> {
         self.proposals.0.lock().unwrap().remove(&at)
     }
 
     /// Appends one record, if it leads.
-    pub(in crate::replication) fn append(&self, at: TopicPartition, value: &[u8]) {
+    pub(crate) fn append(&self, at: TopicPartition, value: &[u8]) {
         let mut builder = BatchBuilder::new(Compression::None, value.len() + 1024);
         builder.try_append(NOW, None, Some(value), &[]).unwrap();
         let bytes: Bytes =
@@ -195,7 +190,7 @@ impl Broker {
     }
 
     /// Syncs all logs that are due.
-    pub(in crate::replication) fn sync(&self) {
+    pub(crate) fn sync(&self) {
         loop {
             let due = self.background.flusher.begin();
             if due.is_empty() {
@@ -208,7 +203,7 @@ impl Broker {
     }
 
     /// The report about its syncs for the other broker.
-    pub(in crate::replication) fn report(&mut self) -> ReplicaSynced {
+    pub(crate) fn report(&mut self) -> ReplicaSynced {
         let ends: Vec<_> =
             std::mem::take(&mut *self.reports.0.lock().unwrap()).into_iter().collect();
         for (at, end) in &ends {
@@ -218,19 +213,18 @@ impl Broker {
     }
 
     /// Executes the steps of a response.
-    pub(in crate::replication) fn take(&mut self, id: FetchId, fetched: ReplicaFetched) {
+    pub(crate) fn take(&mut self, id: FetchId, fetched: ReplicaFetched) {
         let now = self.now();
         for (at, step) in self.fetches.answered(id, fetched, now) {
             let replica = self.replica(at);
-            match step.execute(&replica, NOW) {
-                Ok(position) => self.fetches.moved(at, position, now),
-                Err(_) => self.fetches.failed(at, replica.position(), now),
-            }
+            let halts = matches!(step, FollowerStep::Halt(_));
+            let done = step.execute(&replica, NOW);
+            self.fetches.executed(&replica, halts, done, now);
         }
     }
 
     /// All bytes of a log.
-    pub(in crate::replication) fn log(&self, at: TopicPartition) -> Vec<u8> {
+    pub(crate) fn log(&self, at: TopicPartition) -> Vec<u8> {
         let (replica, mut bytes) = (self.replica(at), Vec::new());
         let reader = replica.reader();
         let mut from = reader.log_start();

@@ -21,6 +21,8 @@ pub(crate) struct ConnectionMemory {
     pub(crate) pending: Arc<ByteBudget>,
     /// For large responses that are not sent yet.
     pub(crate) responses: Arc<ByteBudget>,
+    /// For the state that connections keep between their fetches.
+    pub(crate) standing_fetches: Arc<ByteBudget>,
     /// Counts the frames that had to wait for memory.
     frame_waits: Counter,
 }
@@ -35,6 +37,7 @@ impl ConnectionMemory {
             frames: ByteBudget::new(request_bytes_max),
             pending: ByteBudget::new(request_bytes_max),
             responses: ByteBudget::new(response_bytes_max),
+            standing_fetches: ByteBudget::new(request_bytes_max / 4),
             frame_waits: metrics.request_memory_waits.clone(),
         }
     }
@@ -105,6 +108,7 @@ mod tests {
             frames: ByteBudget::new(256 * KIB),
             pending: ByteBudget::new(1),
             responses: ByteBudget::new(1),
+            standing_fetches: ByteBudget::new(1),
             frame_waits: Counter::from_arc(Arc::clone(&waits)),
         };
         (memory, waits)

@@ -3,9 +3,9 @@
 use std::future::{pending, poll_fn};
 use std::sync::Arc;
 
-use super::future_set::FutureSet;
 use super::request_timer::RequestTimer;
 use super::response_order::RequestSequence;
+use crate::base::FutureSet;
 use crate::frontend::native::ErrorEncoder;
 use crate::frontend::{Exchange, Progress, RequestKind};
 use crate::server::capacity::byte_budget::{ByteBudget, ByteShare};
@@ -39,7 +39,7 @@ pub(super) struct Finished {
 /// The requests of one connection whose effects are ordered already and that only wait, such as for a commit. They finish in
 /// any order.
 pub(super) struct PendingRequests {
-    requests: FutureSet<Finished>,
+    requests: FutureSet<'static, Finished>,
     bytes: usize,
     /// The number of requests that wait for a rebalance.
     rebalance_waiters: usize,
@@ -49,7 +49,7 @@ pub(super) struct PendingRequests {
 
 impl PendingRequests {
     pub(super) fn new(memory: Arc<ByteBudget>) -> Self {
-        Self { requests: FutureSet::new(), bytes: 0, rebalance_waiters: 0, memory }
+        Self { requests: FutureSet::default(), bytes: 0, rebalance_waiters: 0, memory }
     }
 
     pub(super) fn push(&mut self, sequence: RequestSequence, mut request: OpenRequest) {

@@ -15,7 +15,7 @@ use super::request_timer::RequestTimer;
 use super::response_memory::fit_within;
 use super::response_order::RequestSequence;
 use super::send_queue::UnsentResponse;
-use crate::api::{AppendQueue, Context};
+use crate::api::Context;
 use crate::base::Monotonic;
 use crate::frontend::native::ErrorEncoder;
 use crate::frontend::{EncodedResponse, IncomingRequest, Progress, RequestKind, Work};
@@ -60,7 +60,10 @@ impl Connection {
                     is_confidential: self.is_confidential,
                     early_end: self.early_end.clone(),
                     fetch_allowance: self.throttling.fetch_allowance(kind),
-                    append_queue: self.append_queue_for(kind),
+                    append_queue: self.append_queue.clone(),
+                    silence: self.arrived.since(self.responded),
+                    is_pipelined: self.frames.buffered_bytes() > 0,
+                    standing_fetch: self.standing.fetch.clone(),
                 };
                 let awaits_rebalance = exchange.steps().awaits_rebalance();
                 let progress = exchange.steps().begin(&self.service, context);
@@ -89,15 +92,6 @@ impl Connection {
                 self.send(sequence, response, None, timer)
             }
         }
-    }
-
-    /// The queue for a produce request that has arrived together with other requests.
-    fn append_queue_for(&self, kind: Option<RequestKind>) -> Option<AppendQueue> {
-        if !kind.is_some_and(RequestKind::is_produce) {
-            return None;
-        }
-        let has_next_frame = self.frames.buffered_bytes() > self.frames.announced_bytes();
-        (has_next_frame || !self.append_queue.is_empty()).then(|| self.append_queue.clone())
     }
 
     /// Appends the queued batches, and charges the time for that to the connection's quota.
@@ -158,6 +152,8 @@ impl Connection {
             // The client repeats the request on a new connection, if it can still log in.
             return Ok(());
         }
+        self.responded = now;
+        self.standing.charge(&self.limits.memory.standing_fetches);
         timer.enter(Phase::Sending, now);
         let response =
             exchange.steps().encode(&mut |bytes| self.throttling.responding(kind, bytes));

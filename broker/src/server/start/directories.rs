@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use thalweg_protocol::BrokerId;
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{DirState, JournalReport, LogDir, LogDirOptions, OpenFiles, Owner, RunJobs};
+use thalweg_storage::{
+    DirState, JournalReport, LogDir, LogDirOptions, OpenFiles, Owner, RecentBudget, RunJobs,
+};
 
 use super::error::StartError;
 use crate::base::{Clock, Readiness, Tasks, parallel_for_each};
@@ -60,8 +62,13 @@ pub(super) fn open_directories(
             ((0..jobs).collect(), count(config.storage.flush_threads));
         parallel_for_each(&jobs, threads, |index| job(*index)).into_iter().collect()
     };
+    let recent_bytes_max = config.storage.recent_batches_memory_max.bytes();
+    let recent = RecentBudget::new(usize::try_from(recent_bytes_max).unwrap_or(usize::MAX));
     let open = |path: &PathBuf| {
         let dir = LogDir::open_with(Arc::clone(fs), path, &owner, options.clone(), run_jobs)?;
+        if recent_bytes_max > 0 {
+            dir.allow_recent_batches(&recent);
+        }
         log_replay(&dir);
         Ok(dir)
     };

@@ -25,10 +25,12 @@ pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metric
         figures.differing_defaults.set(amount(differing as u64));
         figures.metadata_queue.set(amount(queue() as u64));
         figures.invariant_violations.absolute(violations());
-        // All directories share one table of open files.
+        // All directories share one table of open files, and one budget for the newest batches.
         if let Some(directory) = table.directories().first() {
             let files = directory.dir().open_files().counts();
             figures.open_files.set(amount(files.open as u64));
+            let recent = directory.dir().recent_budget().map_or(0, |budget| budget.used_bytes());
+            figures.recent_batches_bytes.set(amount(recent as u64));
         }
         show_partitions(&table, &metrics);
     });

@@ -8,7 +8,7 @@ use super::error::StartError;
 use super::join::Membership;
 use super::listening::Listening;
 use super::supervision::supervised;
-use crate::api::{ReadPool, SearchPool, Services};
+use crate::api::{Pacer, ReadPool, SearchPool, Services};
 use crate::base::Tasks;
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image};
 use crate::coordinator::{Coordinator, CoordinatorOptions};
@@ -177,6 +177,11 @@ impl Parts {
             compactor,
             decompressor,
             recompression: Recompression::default(),
+            pacer: Pacer::new(
+                self.listening.config.limits.round_interval_ms_max.duration(),
+                supervised(&self.listening.metrics),
+                self.listening.metrics.broker.paced_requests.clone(),
+            ),
             reads: ReadPool::new(READS_MAX, self.listening.metrics.broker.cold_reads.clone()),
             searches: SearchPool::new(Arc::clone(&self.listening.metrics.search)),
             clients: Arc::clone(&self.listening.metrics.connections.clients),

@@ -7,8 +7,7 @@ use std::time::Duration;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::partition::{DamagedRange, Follower, Partition, ReplicaRecords, Table};
 use thalweg_broker::replication::{
-    CatchUpRate, FetchId, FetchOptions, FetchState, FollowerStep, ReplicaFetched, ReplicaSynced,
-    SyncedEnd, uncompacted,
+    CatchUpRate, FetchId, FetchOptions, FetchState, FollowerStep, ReplicaFetched, uncompacted,
 };
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition};
 
@@ -127,15 +126,9 @@ impl Fetchers {
 
     /// Sends the reports and fetches that are due.
     pub fn run(&mut self, now: Monotonic, context: &mut ProcessContext<'_>) {
-        let mut reports: BTreeMap<BrokerId, Vec<(TopicPartition, SyncedEnd)>> = BTreeMap::new();
         for (at, end) in self.ends.take() {
             let Some(leader) = self.followed.get(&at).copied() else { continue };
             self.fetcher(leader).state.synced(at, end.leader_epoch, end.offset);
-            reports.entry(leader).or_default().push((at, end));
-        }
-        for (leader, ends) in reports {
-            let report = ReplicaSynced { follower: self.me, ends };
-            context.send(Outgoing::Request(node_of(leader), Message::Synced(report)));
         }
         for (leader, fetcher) in &mut self.leaders {
             while let Some(position) = fetcher.fetches.iter().position(|(_, until)| *until <= now) {
@@ -146,6 +139,9 @@ impl Fetchers {
             if let Some(fetch) = fetcher.state.due(fetcher.fetches.len(), now) {
                 fetcher.fetches.push((fetch.id(), now.plus(fetch.wait_max + ANSWER_TIMEOUT)));
                 context.send(Outgoing::Request(node_of(*leader), Message::Fetch(fetch)));
+            }
+            if let Some(report) = fetcher.state.report(now) {
+                context.send(Outgoing::Request(node_of(*leader), Message::Synced(report)));
             }
         }
     }

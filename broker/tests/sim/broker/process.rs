@@ -19,7 +19,7 @@ use thalweg_broker::replication::{AfterRestart, directory_trouble, isr_changes, 
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
-use thalweg_storage::{LogDir, LogDirOptions, OpenFiles, Owner};
+use thalweg_storage::{LogDir, LogDirOptions, OpenFiles, Owner, RecentBudget};
 
 use super::balancing::Balancing;
 use super::calls::{Calls, Ending};
@@ -134,6 +134,7 @@ impl Process {
         let owner = Owner { node: broker, cluster: Some(CLUSTER) };
         let dir = LogDir::open(Arc::clone(&fs), Path::new("/data"), &owner, options)
             .map_err(|error| error.to_string())?;
+        dir.allow_recent_batches(&RecentBudget::new(20_000));
         let mark = dir.add_mark(rng.u64(..)).map_err(|error| error.to_string())?;
         let folder = PathBuf::from("/data/metadata");
         let options = FileMetadataLogOptions { folder, snapshot_log_bytes: SNAPSHOT_LOG_BYTES };

@@ -8,7 +8,8 @@ use thalweg_broker::AppendQueue;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::Image;
 use thalweg_broker::partition::{
-    Accepted, AppendAttempt, Commit, Outcome, PartitionError, ReadFrom, ReadRequest, Table,
+    Accepted, AppendAttempt, Commit, Gathering, Outcome, PartitionError, ReadFrom, ReadRequest,
+    Table,
 };
 use thalweg_broker::replication::{
     FetchId, LeaderSessions, OpenFetch, Reads, ReplicaFetch, Started,
@@ -28,6 +29,9 @@ const PRODUCE_MAX: Duration = Duration::from_secs(5);
 
 /// The maximum number of bytes in a response to a consumer.
 const CONSUMED_BYTES_MAX: usize = 64 * 1024;
+
+/// The time for which some requests wait for a paced round.
+const ROUND_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A batch that is appended but not committed yet.
 #[derive(Debug)]
@@ -54,6 +58,8 @@ pub struct Serving {
     fetches: Vec<(Address, FetchId, OpenFetch, Monotonic)>,
     uncommitted: Vec<Uncommitted>,
     acknowledged: Vec<Appended>,
+    /// The next paced round, and its time.
+    round: Option<(Arc<Gathering>, Monotonic)>,
     scratch: Scratch,
 }
 
@@ -65,6 +71,7 @@ impl Serving {
             fetches: Vec::new(),
             uncommitted: Vec::new(),
             acknowledged: Vec::new(),
+            round: None,
             scratch: Scratch::new(),
         }
     }
@@ -167,10 +174,20 @@ impl Serving {
         context: &mut ProcessContext<'_>,
     ) {
         let (queue, wall) = (AppendQueue::default(), clock.wall());
+        let gathering = (first_number % 4 == 3).then(|| {
+            let new = || (Arc::default(), clock.now().plus(ROUND_INTERVAL));
+            Arc::clone(&self.round.get_or_insert_with(new).0)
+        });
         let push = |batch: &Bytes| {
             let partition = self.table.get(at)?;
             let header = partition.check(batch, wall, &mut self.scratch)?;
-            Ok(queue.push(&partition, epoch, CheckedBatch::new(header, batch.clone()), wall))
+            Ok(queue.push(
+                &partition,
+                epoch,
+                CheckedBatch::new(header, batch.clone()),
+                wall,
+                gathering.clone(),
+            ))
         };
         let queued: Vec<Result<_, PartitionError>> = batches.iter().map(push).collect();
         let log_end = self.table.get(at).ok().map(|partition| partition.reader().log_end());
@@ -203,6 +220,10 @@ impl Serving {
 
     /// Answers the waiting requests that are complete or past their deadline.
     pub fn run(&mut self, now: Monotonic, context: &mut ProcessContext<'_>) {
+        if let Some((gathering, _)) = self.round.take_if(|(_, due)| *due <= now) {
+            gathering.release();
+            context.totals.note(Occurrence::PacedRound, 1);
+        }
         for mut waiting in std::mem::take(&mut self.uncommitted) {
             let outcome = match waiting.commit.try_recv() {
                 Err(TryRecvError::Empty) if now < waiting.until => None,

@@ -234,6 +234,8 @@ fn fetch_arrives_after_a_rebuild() {
     Script::assert_catches(&defects, |script| {
         script.commit();
         script.hold_from(C, is_fetch);
+        // Only a fetch that follows new records contains a position.
+        script.append_on(&[A, B, C]);
         let late = script.take_held();
         script.hold_from(C, is_fetch);
         script.rebuild(C);

@@ -45,6 +45,8 @@ pub(super) struct State {
 pub(super) struct Tally {
     logs: usize,
     done: usize,
+    /// Whether the round began right after the previous round.
+    is_chained: bool,
     began: Monotonic,
     /// The time when the last log of the round was synced; at first, when the round began.
     moved: Monotonic,
@@ -69,11 +71,15 @@ impl Lane {
     pub(super) fn next_round(&self, clock: &dyn Clock) -> Option<Vec<Arc<dyn SyncTarget>>> {
         let mut state = self.state.locked();
         assert_eq!(state.round.done, state.round.logs, "each log of a round gets one result");
-        let mut sleep_max = Some(FIRST_SLEEP_MAX);
+        // Waking by itself costs as much as a round of one log. It pays only if bursts are likely.
+        let mut sleep_max =
+            (state.round.logs > 1 || state.round.is_chained).then_some(FIRST_SLEEP_MAX);
+        let mut has_slept = false;
         loop {
             let now = clock.now();
             let round = state.begin(now);
             if !round.is_empty() {
+                state.round.is_chained = !has_slept;
                 return Some(round);
             }
             if state.stopping {
@@ -91,7 +97,7 @@ impl Lane {
                 }
                 None => self.wake.wait(state).unwrap_or_else(PoisonError::into_inner),
             };
-            state.sleeps_until = None;
+            (state.sleeps_until, has_slept) = (None, true);
         }
     }
 
@@ -116,7 +122,8 @@ impl State {
         let round: Vec<_> = round.iter().map(partition).collect();
         if !round.is_empty() {
             let recent = std::mem::take(&mut self.round.recent);
-            self.round = Tally { logs: round.len(), done: 0, began: now, moved: now, recent };
+            self.round =
+                Tally { logs: round.len(), began: now, moved: now, recent, ..Tally::default() };
         }
         round
     }

@@ -1,5 +1,8 @@
 //! A disputed epoch or a skipped batch while no repair has ended: nobody halts, and no producer ends.
 
+use std::sync::Arc;
+
+use futures_util::FutureExt;
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId};
 use thalweg_storage::fs::FileSystem;
@@ -7,7 +10,7 @@ use thalweg_storage::{BadRange, FileKind, Read};
 
 use crate::tests::node::{NOW, Node};
 use crate::tests::pair;
-use crate::{Durability, HistoryCheck, PartitionError, Settings};
+use crate::{Durability, HistoryCheck, PartitionError, Reader, Settings};
 
 /// The byte of a batch that has the lowest bits of its leader epoch, and that of its sequence.
 const EPOCH_BYTE: usize = 15;
@@ -44,7 +47,9 @@ fn repair_second_batch(node: &Node, source: &Node, epoch: i32) {
         let read = source.partition.read_for_replica(LeaderEpoch::new(epoch), range.from, 1 << 20);
         read.unwrap().map(Read::into_bytes)
     };
+    let reader = Reader::new(vec![Arc::clone(&node.partition)]);
     assert_eq!(node.partition.repair(Offset::new(1), &mut find, &|| true).unwrap(), 1);
+    assert!(reader.changed().now_or_never().is_some(), "a repair may change an idle read");
 }
 
 #[test]

@@ -7,29 +7,32 @@ use futures_util::stream::FuturesUnordered;
 /// `FuturesUnordered` yields whenever it has polled all its futures, even if it has only one, and Tokio then wakes another
 /// worker thread. That would happen for each waiting request. So the set also holds a future that never finishes or
 /// wakes: a poll then never reaches all of them.
-pub(super) struct FutureSet<T>(FuturesUnordered<BoxFuture<'static, T>>);
+#[derive(Debug)]
+pub struct FutureSet<'a, T>(FuturesUnordered<BoxFuture<'a, T>>);
 
-impl<T: Send + 'static> FutureSet<T> {
-    pub(super) fn new() -> Self {
-        let futures = FuturesUnordered::<BoxFuture<'static, T>>::new();
+impl<'a, T: Send + 'a> Default for FutureSet<'a, T> {
+    fn default() -> Self {
+        let futures = FuturesUnordered::<BoxFuture<'a, T>>::new();
         futures.push(Box::pin(std::future::pending()));
         Self(futures)
     }
+}
 
-    pub(super) fn push(&mut self, future: impl Future<Output = T> + Send + 'static) {
+impl<'a, T: Send + 'a> FutureSet<'a, T> {
+    pub fn push(&mut self, future: impl Future<Output = T> + Send + 'a) {
         self.0.push(Box::pin(future));
     }
 
     /// Waits for the next result; `None` if the set is empty.
-    pub(super) async fn next(&mut self) -> Option<T> {
+    pub async fn next(&mut self) -> Option<T> {
         if self.is_empty() { None } else { self.0.next().await }
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.0.len() - 1
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
@@ -58,8 +61,9 @@ mod tests {
     fn waiting_future_does_not_wake_its_task() {
         let wakeups = Arc::<Wakeups>::default();
         let waker = Waker::from(Arc::clone(&wakeups));
-        let mut set = FutureSet::new();
-        let poll = |set: &mut FutureSet<_>| pin!(set.next()).poll(&mut Context::from_waker(&waker));
+        let mut set = FutureSet::default();
+        let poll =
+            |set: &mut FutureSet<'_, _>| pin!(set.next()).poll(&mut Context::from_waker(&waker));
         for number in 0..3 {
             let (sender, receiver) = oneshot::channel();
             set.push(receiver);

@@ -1,0 +1,85 @@
+//! Registrations for the changes of partitions.
+
+use std::sync::{Arc, Weak};
+
+use super::changes::{Changes, Listener, Listeners};
+use super::partition::Partition;
+
+/// The changes that a watch reports, besides those of the replica's role and of the log start.
+#[derive(Clone, Copy, Debug)]
+pub enum Watched {
+    /// For consumers: the high watermark.
+    Commits,
+    /// For followers: the log end.
+    Appends,
+}
+
+/// Reports the changes of one partition until it is dropped. It does not keep the partition's log open.
+#[derive(Debug)]
+pub struct Watch {
+    partition: Weak<Partition>,
+    listener: Arc<Listener>,
+    watched: Watched,
+}
+
+impl Watch {
+    pub fn new(partition: &Arc<Partition>, watched: Watched, changes: &Arc<Changes>) -> Self {
+        let listener = Listener::new(partition.at(), changes);
+        listeners(partition, watched).join(&listener);
+        Self { partition: Arc::downgrade(partition), listener, watched }
+    }
+
+    /// `None` once the partition is gone.
+    pub fn partition(&self) -> Option<Arc<Partition>> {
+        self.partition.upgrade()
+    }
+
+    /// Whether it watches this replica, and not an earlier replica of the same partition.
+    pub fn is_of(&self, partition: &Arc<Partition>) -> bool {
+        std::ptr::eq(self.partition.as_ptr(), Arc::as_ptr(partition))
+    }
+
+    /// Has the next change reported, too. Call this before reading the partition.
+    pub fn rearm(&self) {
+        self.listener.rearm();
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        if let Some(partition) = self.partition() {
+            listeners(&partition, self.watched).leave(&self.listener);
+        }
+    }
+}
+
+const fn listeners(partition: &Partition, watched: Watched) -> &Listeners {
+    match watched {
+        Watched::Commits => &partition.waiters.readers,
+        Watched::Appends => &partition.waiters.replicas,
+    }
+}
+
+/// Waits for commits of a few partitions, without telling which of them has changed.
+#[derive(Debug)]
+pub struct Reader {
+    changes: Arc<Changes>,
+    watches: Vec<Watch>,
+}
+
+impl Reader {
+    pub fn new(partitions: Vec<Arc<Partition>>) -> Self {
+        let changes = Arc::default();
+        let watch = |partition| Watch::new(&partition, Watched::Commits, &changes);
+        let watches = partitions.into_iter().map(watch).collect();
+        Self { changes, watches }
+    }
+
+    /// Waits for the next change of a high watermark or of this broker's role. If there was a change since the last call,
+    /// returns at once.
+    pub async fn changed(&self) {
+        self.changes.woken().await;
+        self.changes.take();
+        self.watches.iter().for_each(Watch::rearm);
+    }
+}
