@@ -8,7 +8,7 @@ use super::error::StartError;
 use super::join::Membership;
 use super::listening::Listening;
 use super::supervision::supervised;
-use crate::api::{SearchPool, Services};
+use crate::api::{Pacer, SearchPool, Services};
 use crate::base::ReadPool;
 use crate::base::Tasks;
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image};
@@ -180,6 +180,11 @@ impl Parts {
             compactor,
             decompressor,
             recompression: Recompression::default(),
+            pacer: Pacer::new(
+                self.listening.config.limits.round_interval_ms_max.duration(),
+                supervised(&self.listening.metrics),
+                self.listening.metrics.broker.paced_requests.clone(),
+            ),
             reads,
             searches: SearchPool::new(Arc::clone(&self.listening.metrics.search)),
             clients: Arc::clone(&self.listening.metrics.connections.clients),
