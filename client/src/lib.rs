@@ -42,7 +42,7 @@
 //! A [`TransactionalProducer`] commits records to several partitions together, also with a consumer's
 //! offsets.
 //!
-//! A [`Queue`] hands single records to any number of receivers, if wanted in order by key.
+//! A [`Queue`] hands single records to any number of [workers](Worker), if wanted in order by key.
 //!
 //! [`Client::search`] finds records by key, header, field or text.
 //!
@@ -52,6 +52,7 @@
 //! marked `non_exhaustive` gain fields or variants.
 //!
 //! More in the crate's `examples`: `worker_pool` (several processes, each record at least once),
+//! `queue_worker` (concurrent jobs with retries and an orderly stop),
 //! `exactly_once` (stores the offset with the result in an `SQLite` table), `copy_exactly_once`
 //! (reads, transforms and writes in transactions), `replay_yesterday` (reads by time, independent of groups).
 //!
@@ -136,7 +137,10 @@ pub use error::{
     TransactionError,
 };
 pub use producer::{Delivered, Producer, ProducerBuilder, ProducerStats, Receipt, Receipts};
-pub use queue::{Acknowledgement, Delivery, InvalidReceipt, LockReceipt, Queue, QueueMembership};
+pub use queue::{
+    Acknowledgement, Confirmation, Delivery, InvalidReceipt, Job, LockReceipt, Queue,
+    QueueMembership, Worker, WorkerBuilder,
+};
 pub use record::{Partition, Record};
 pub use router::Waiting;
 pub use search::{

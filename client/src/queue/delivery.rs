@@ -8,6 +8,8 @@ use thalweg_protocol::batch::{BatchError, BatchReader, Record};
 use thalweg_protocol::native::{self, ReceivedPartition, Verdict};
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 
+use crate::consumer::ConsumedRecord;
+
 /// The bytes of a reason that the broker keeps.
 const REASON_BYTES_MAX: usize = 1_024;
 
@@ -21,6 +23,26 @@ pub struct Delivery {
     pub receipt: LockReceipt,
     /// The remaining time of the lock when the broker responded.
     pub lock: Duration,
+}
+
+impl Delivery {
+    /// The record in the form in which a consumer returns it, and the receipt.
+    pub fn into_parts(self) -> (ConsumedRecord, LockReceipt) {
+        let Self { record: Record { offset, timestamp, key, value, headers }, receipt, .. } = self;
+        let (topic, partition, leader_epoch) =
+            (receipt.topic.clone(), receipt.partition, receipt.leader_epoch);
+        let record = ConsumedRecord {
+            topic,
+            partition,
+            offset,
+            leader_epoch,
+            timestamp,
+            key,
+            value,
+            headers,
+        };
+        (record, receipt)
+    }
 }
 
 /// Names one delivery of a record. Its holder may acknowledge the record, from any process and also

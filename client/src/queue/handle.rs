@@ -26,14 +26,15 @@ const TOPICS_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// The longest single wait at a leader. A wait that another leader has outrun stays at its broker
 /// for so long.
-const WAIT_MAX: Duration = Duration::from_secs(2);
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The pause before leaders are asked again after a failure.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A queue, whose records any number of receivers share. Cheap to clone.
 ///
-/// This handle is no member of the queue, and renews no lock by itself.
+/// This handle is no member of the queue, and renews no lock by itself; a
+/// [`Worker`](crate::Worker) does both.
 ///
 /// ```no_run
 /// # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
@@ -50,8 +51,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// ```
 #[derive(Clone, Debug)]
 pub struct Queue {
-    router: Arc<Router>,
-    group: String,
+    pub(super) router: Arc<Router>,
+    pub(super) group: String,
     topics: Arc<Mutex<Option<KnownTopics>>>,
 }
 
@@ -72,16 +73,16 @@ pub struct QueueMembership {
 
 /// The partitions of a queue that one broker leads.
 #[derive(Default)]
-struct Led {
-    partitions: Vec<LedPartition>,
+pub(super) struct Led {
+    pub(super) partitions: Vec<LedPartition>,
     names: BTreeMap<TopicId, TopicName>,
 }
 
 /// The failures in one round of requests to all leaders.
 #[derive(Default)]
-struct Round {
+pub(super) struct Round {
     has_response: bool,
-    failure: Option<CallError>,
+    pub(super) failure: Option<CallError>,
 }
 
 impl Client {
@@ -121,8 +122,9 @@ impl Queue {
             let leaders = self.leaders(&self.topics().await?, &mut round);
             for (address, led) in &leaders {
                 if received.len() < count {
-                    let response =
-                        self.ask(address, led, count - received.len(), Duration::ZERO).await;
+                    let response = self
+                        .ask(address, led, Vec::new(), count - received.len(), Duration::ZERO)
+                        .await;
                     received.extend(round.take(address, led, response));
                 }
             }
@@ -267,7 +269,7 @@ impl Queue {
     }
 
     /// The leaders of the topics' partitions, in random order, so that none starves the others.
-    fn leaders(&self, topics: &[TopicName], round: &mut Round) -> Vec<(Arc<str>, Led)> {
+    pub(super) fn leaders(&self, topics: &[TopicName], round: &mut Round) -> Vec<(Arc<str>, Led)> {
         let (image, mut leaders) = (self.router.image(), BTreeMap::<_, Led>::new());
         for name in topics.iter().filter(|name| !image.missing.contains(*name)) {
             let Some(topic) = image.topics.get(name) else {
@@ -293,11 +295,12 @@ impl Queue {
         leaders
     }
 
-    /// Acquires records at one leader, or with a `wait` only waits for them.
-    async fn ask(
+    /// Acknowledges and then acquires records at one leader, or with a `wait` only waits for them.
+    pub(super) async fn ask(
         &self,
         address: &Arc<str>,
         led: &Led,
+        acknowledgements: Vec<native::Acknowledgement>,
         count: usize,
         wait: Duration,
     ) -> Result<ReceiveResponse, CallError> {
@@ -307,6 +310,7 @@ impl Queue {
                 partitions: topic.iter().map(|led| led.partition).collect(),
             });
         let request = ReceiveRequest {
+            acknowledgements,
             topics: topics.collect(),
             records_max: u32::try_from(count).unwrap_or(u32::MAX),
             wait_ms_max: u32::try_from(wait.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX),
@@ -321,8 +325,10 @@ impl Queue {
 
     /// Waits until the first leader has a record, fails, or has waited long enough.
     async fn wait(&self, leaders: &[(Arc<str>, Led)], count: usize, wait: Duration) {
-        let mut waits: FuturesUnordered<_> =
-            leaders.iter().map(|(address, led)| self.ask(address, led, count, wait)).collect();
+        let mut waits: FuturesUnordered<_> = leaders
+            .iter()
+            .map(|(address, led)| self.ask(address, led, Vec::new(), count, wait))
+            .collect();
         match waits.next().await {
             Some(Ok(_)) => {}
             Some(Err(_)) => tokio::time::sleep(PAUSE).await,
@@ -340,7 +346,7 @@ impl Round {
     }
 
     /// The records in the response of a leader.
-    fn take(
+    pub(super) fn take(
         &mut self,
         address: &str,
         led: &Led,

@@ -1,0 +1,109 @@
+//! The requests of a worker. Each is a future that owns its data and ends with an [`Event`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::MemberEpoch;
+use thalweg_protocol::native::{Acknowledged, ApiError};
+
+use super::job::Decision;
+use super::links::Request;
+use super::locks::{LockId, RoundTrip};
+use crate::clock::now;
+use crate::error::{AdminError, CallError};
+use crate::queue::delivery::{Acknowledgement, Delivery};
+use crate::queue::handle::{Queue, QueueMembership, Round, WAIT_MAX};
+
+pub(super) enum Event {
+    Response(Response),
+    Repeated,
+    Renewed(Vec<(LockId, Result<Duration, AdminError>)>, RoundTrip),
+    Heartbeat(Result<QueueMembership, AdminError>),
+    Refreshed,
+}
+
+/// The outcome of an exchange or a wait.
+pub(super) struct Response {
+    pub(super) address: Arc<str>,
+    pub(super) is_wait: bool,
+    pub(super) has_more: bool,
+    pub(super) deliveries: Vec<Delivery>,
+    /// The decisions that may or may not be stored.
+    pub(super) unconfirmed: Vec<Decision>,
+    /// Of the request, or of one of its partitions.
+    pub(super) failure: Option<CallError>,
+    pub(super) trip: RoundTrip,
+}
+
+pub(super) async fn ask(queue: Arc<Queue>, request: Request) -> Event {
+    let Request { address, led, decisions, records_max, is_wait } = request;
+    let wires = decisions.iter().map(|it| it.acknowledgement.wire.clone()).collect();
+    let (wait, sent) = (if is_wait { WAIT_MAX } else { Duration::ZERO }, now());
+    let mut response = queue.ask(&address, &led, wires, records_max, wait).await;
+    let trip = RoundTrip { sent, answered: now() };
+    let (is_ready, unconfirmed) = match &mut response {
+        Ok(response) if response.acknowledged.len() == decisions.len() => {
+            let results = std::mem::take(&mut response.acknowledged);
+            (response.is_ready, confirm(&queue.group, decisions, results))
+        }
+        _ => (false, decisions),
+    };
+    let mut round = Round::default();
+    let deliveries = round.take(&address, &led, response);
+    let has_more = is_ready || (records_max > 0 && deliveries.len() >= records_max);
+    let failure = round.failure;
+    Event::Response(Response { address, is_wait, has_more, deliveries, unconfirmed, failure, trip })
+}
+
+/// Passes on the final results, and returns the other decisions.
+fn confirm(group: &str, decisions: Vec<Decision>, results: Vec<Acknowledged>) -> Vec<Decision> {
+    let mut unconfirmed = Vec::new();
+    for (decision, Acknowledged { error }) in decisions.into_iter().zip(results) {
+        if error.as_ref().is_some_and(|error| error.code.is_retriable()) {
+            unconfirmed.push(decision);
+            continue;
+        }
+        let refused = |ApiError { code, message }| {
+            let operation = format!("acknowledge a job of queue {group}");
+            Err(AdminError::Refused { operation, code, message })
+        };
+        drop(decision.result.send(error.map_or(Ok(()), refused)));
+    }
+    unconfirmed
+}
+
+/// Sends decisions until they are confirmed, to whichever broker leads their partitions.
+pub(super) async fn repeat(queue: Arc<Queue>, decisions: Vec<Decision>) -> Event {
+    let (acknowledgements, senders): (Vec<_>, Vec<_>) =
+        decisions.into_iter().map(|it| (it.acknowledgement, it.result)).unzip();
+    let results = queue.acknowledge(acknowledgements).await;
+    for (sender, result) in senders.into_iter().zip(results) {
+        drop(sender.send(result.map(drop)));
+    }
+    Event::Repeated
+}
+
+pub(super) async fn renew(queue: Arc<Queue>, renewals: Vec<(LockId, Acknowledgement)>) -> Event {
+    let (ids, acknowledgements): (Vec<_>, Vec<_>) = renewals.into_iter().unzip();
+    let sent = now();
+    let results = queue.acknowledge(acknowledgements).await;
+    Event::Renewed(ids.into_iter().zip(results).collect(), RoundTrip { sent, answered: now() })
+}
+
+pub(super) async fn heartbeat(
+    queue: Arc<Queue>,
+    member: String,
+    epoch: MemberEpoch,
+    pause: Duration,
+) -> Event {
+    tokio::time::sleep(pause).await;
+    Event::Heartbeat(queue.heartbeat(&member, epoch).await)
+}
+
+pub(super) async fn refresh(queue: Arc<Queue>, pause: Duration) -> Event {
+    let version = queue.router.image().version;
+    tokio::time::sleep(pause).await;
+    // If the refresh fails, so does the next request, which leads to another refresh.
+    let _ = queue.router.refresh(version).await;
+    Event::Refreshed
+}

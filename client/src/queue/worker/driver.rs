@@ -1,0 +1,249 @@
+//! The task of a worker: it sends the requests that `locks` and `links` ask for, and feeds their results back.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use thalweg_protocol::{ErrorCode, MemberEpoch, Retry, TopicName};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
+
+use super::calls::{self, Event, Response};
+use super::job::{Decision, Job};
+use super::links::{ACKNOWLEDGEMENTS_MAX, Links};
+use super::locks::Locks;
+use crate::clock::now;
+use crate::error::{AdminError, CallError};
+use crate::queue::handle::{Queue, QueueMembership, Round};
+use crate::retry::Backoff;
+use crate::router::Wait;
+
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(20);
+const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
+
+type JobSender = UnboundedSender<Result<Job, AdminError>>;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Options {
+    pub(super) concurrency: usize,
+    pub(super) renew_for: Duration,
+    pub(super) jobs_max: usize,
+}
+
+pub(super) struct Driver {
+    queue: Arc<Queue>,
+    member: String,
+    topics: Vec<TopicName>,
+    concurrency: usize,
+    /// The number of jobs that may still be locked.
+    jobs_left: usize,
+    /// `None` once the worker is stopping.
+    jobs: Option<JobSender>,
+    /// Each job gets a clone.
+    decisions: UnboundedSender<Decision>,
+    locks: Locks,
+    links: Links,
+    calls: FuturesUnordered<BoxFuture<'static, Event>>,
+    /// The decisions that the next call of `calls::repeat` takes.
+    unconfirmed: Vec<Decision>,
+    /// The number of such calls in flight.
+    repetitions: usize,
+    is_refreshing: bool,
+    backoff: Backoff,
+    /// The entry of `Client::waiting` while requests fail.
+    outage: Option<Wait>,
+}
+
+impl Driver {
+    pub(super) fn new(
+        queue: Arc<Queue>,
+        member: String,
+        options: Options,
+        jobs: JobSender,
+        decisions: UnboundedSender<Decision>,
+    ) -> Self {
+        Self {
+            queue,
+            member,
+            topics: Vec::new(),
+            concurrency: options.concurrency,
+            jobs_left: options.jobs_max,
+            jobs: Some(jobs),
+            decisions,
+            locks: Locks::new(options.renew_for),
+            links: Links::default(),
+            calls: FuturesUnordered::new(),
+            unconfirmed: Vec::new(),
+            repetitions: 0,
+            is_refreshing: false,
+            backoff: Backoff::new(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX),
+            outage: None,
+        }
+    }
+
+    /// Works until the worker has stopped and its jobs have ended, and then leaves the queue.
+    pub(super) async fn run(
+        mut self,
+        membership: QueueMembership,
+        mut decided: UnboundedReceiver<Decision>,
+    ) -> Result<(), AdminError> {
+        self.on_heartbeat(Ok(membership));
+        loop {
+            while let Ok(decision) = decided.try_recv() {
+                self.on_decision(decision);
+            }
+            self.jobs.take_if(|jobs| jobs.is_closed() || self.jobs_left == 0);
+            self.send();
+            let is_settled = self.repetitions == 0 && self.links.are_idle();
+            if self.jobs.is_none() && is_settled && self.locks.are_all_lost() {
+                break;
+            }
+            let due = self.locks.next_check().into_iter().chain(self.links.next_overdue()).min();
+            tokio::select! {
+                Some(decision) = decided.recv() => self.on_decision(decision),
+                Some(event) = self.calls.next() => self.on_event(event),
+                () = tokio::time::sleep_until(due.unwrap_or_else(now)), if due.is_some() => {}
+                () = stopped(self.jobs.as_ref()) => {}
+            }
+        }
+        let Self { queue, member, calls, .. } = self;
+        drop((calls, decided));
+        queue.heartbeat(&member, MemberEpoch::LEAVE).await.map(drop)
+    }
+
+    fn send(&mut self) {
+        // One call for each partition, so that a leader that is down delays the results of no other.
+        let mut renewals = BTreeMap::<_, Vec<_>>::new();
+        for (id, renewal) in self.locks.check(now()) {
+            let partition = (renewal.wire.topic, renewal.wire.partition);
+            renewals.entry(partition).or_default().push((id, renewal));
+        }
+        for renewals in renewals.into_values() {
+            self.calls.push(Box::pin(calls::renew(Arc::clone(&self.queue), renewals)));
+        }
+        let room = self.concurrency.saturating_sub(self.locks.len()).min(self.jobs_left);
+        for request in self.links.requests(self.jobs.is_some().then_some(room)) {
+            self.calls.push(Box::pin(calls::ask(Arc::clone(&self.queue), request)));
+        }
+        self.unconfirmed.extend(self.links.overdue(now()));
+        while !self.unconfirmed.is_empty() {
+            let rest = self.unconfirmed.len().saturating_sub(ACKNOWLEDGEMENTS_MAX);
+            let decisions = self.unconfirmed.split_off(rest);
+            self.repetitions += 1;
+            self.calls.push(Box::pin(calls::repeat(Arc::clone(&self.queue), decisions)));
+        }
+    }
+
+    fn on_decision(&mut self, decision: Decision) {
+        self.locks.remove(decision.id);
+        self.unconfirmed.extend(self.links.push(decision));
+    }
+
+    fn on_event(&mut self, event: Event) {
+        match event {
+            Event::Response(response) => self.on_response(response),
+            Event::Repeated => self.repetitions -= 1,
+            Event::Renewed(results, trip) => {
+                for (id, result) in results {
+                    self.locks.on_renewal(id, &result, trip);
+                }
+            }
+            Event::Heartbeat(result) => self.on_heartbeat(result),
+            Event::Refreshed => {
+                self.is_refreshing = false;
+                self.find_leaders();
+            }
+        }
+    }
+
+    fn on_response(&mut self, response: Response) {
+        let Response { address, is_wait, has_more, deliveries, unconfirmed, failure, trip } =
+            response;
+        self.links.on_response(&address, is_wait, has_more);
+        self.unconfirmed.extend(unconfirmed);
+        // The failure of one partition does not pause the other partitions while they have records.
+        if failure.is_some() && deliveries.is_empty() {
+            self.unconfirmed.extend(self.links.on_failure(&address));
+        }
+        self.jobs_left = self.jobs_left.saturating_sub(deliveries.len());
+        for delivery in deliveries {
+            let (id, lost) = self.locks.add(delivery.receipt.clone(), delivery.lock, trip);
+            let job = Job::new(id, delivery, lost, self.decisions.clone());
+            // A job that nobody takes is dropped, which returns it to the queue.
+            if let Some(jobs) = &self.jobs {
+                drop(jobs.send(Ok(job)));
+            }
+        }
+        if let Some(failure) = failure {
+            self.on_failure(failure);
+        } else if !self.is_refreshing {
+            self.backoff.reset();
+            self.outage = None;
+        }
+    }
+
+    fn on_failure(&mut self, failure: CallError) {
+        let operation = format!("receive from queue {}", self.queue.group);
+        if failure.retry() == Retry::Never {
+            return self.stop(AdminError::after(&operation, 1, Duration::ZERO, failure));
+        }
+        let waits = self.queue.router.waits();
+        self.outage.get_or_insert_with(|| waits.add(&operation, now())).failed(&failure);
+        if !std::mem::replace(&mut self.is_refreshing, true) {
+            let pause = self.backoff.soon(fastrand::f64());
+            self.calls.push(Box::pin(calls::refresh(Arc::clone(&self.queue), pause)));
+        }
+    }
+
+    fn on_heartbeat(&mut self, result: Result<QueueMembership, AdminError>) {
+        let (epoch, pause) = match result {
+            Ok(QueueMembership { epoch, interval, topics }) => {
+                self.topics =
+                    topics.iter().filter_map(|it| TopicName::new(&it.name).ok()).collect();
+                self.find_leaders();
+                (epoch, interval)
+            }
+            Err(error) if error.code().is_some_and(ends_membership) => return self.stop(error),
+            // The session may have ended. Locks do not depend on it, so the worker only joins again.
+            Err(_) => (MemberEpoch::JOIN, RETRY_PAUSE_MAX),
+        };
+        let (queue, member) = (Arc::clone(&self.queue), self.member.clone());
+        self.calls.push(Box::pin(calls::heartbeat(queue, member, epoch, pause)));
+    }
+
+    fn find_leaders(&mut self) {
+        let mut round = Round::default();
+        for decision in self.links.set_leaders(self.queue.leaders(&self.topics, &mut round)) {
+            self.unconfirmed.extend(self.links.push(decision));
+        }
+        if let Some(failure) = round.failure {
+            self.on_failure(failure);
+        }
+    }
+
+    fn stop(&mut self, error: AdminError) {
+        if let Some(jobs) = self.jobs.take() {
+            drop(jobs.send(Err(error)));
+        }
+    }
+}
+
+const fn ends_membership(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::UnknownGroup
+            | ErrorCode::GroupKind
+            | ErrorCode::NotAuthorized
+            | ErrorCode::AuthenticationFailed
+    )
+}
+
+/// Completes when the application closes or drops the worker.
+async fn stopped(jobs: Option<&JobSender>) {
+    match jobs {
+        Some(jobs) => jobs.closed().await,
+        None => std::future::pending().await,
+    }
+}

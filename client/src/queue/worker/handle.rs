@@ -1,0 +1,78 @@
+//! The application's side of a worker.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use futures_core::Stream;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::task::JoinHandle;
+
+use super::job::{Job, closed};
+use crate::error::AdminError;
+
+/// A member of a queue. It locks jobs, renews their locks, and sends the acknowledgements of many jobs in one request.
+///
+/// ```no_run
+/// # async fn send(_: &thalweg_client::ConsumedRecord) -> std::io::Result<()> { Ok(()) }
+/// # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
+/// let mut worker = client.worker("mailers").build().await?;
+/// while let Some(job) = worker.next().await.transpose()? {
+///     match send(job.record()).await {
+///         Ok(()) => job.accept().await?,
+///         Err(error) => job.release(error).await?,
+///     }
+/// }
+/// # Ok(())
+/// # }
+/// ```
+///
+/// To work on several jobs at a time, set [`concurrency`](crate::WorkerBuilder::concurrency) and move each job into a task, as
+/// the example `queue_worker` does.
+///
+/// Dropping a worker has the effect of [`Self::close`], in the background.
+#[derive(Debug)]
+pub struct Worker {
+    pub(super) jobs: UnboundedReceiver<Result<Job, AdminError>>,
+    pub(super) member: String,
+    pub(super) driver: JoinHandle<Result<(), AdminError>>,
+}
+
+impl Worker {
+    /// Waits for the next job. Cancel-safe.
+    ///
+    /// The worker outlasts outages, which [`Client::waiting`](crate::Client::waiting) shows. An error is final, such as a deleted
+    /// queue or a missing right, and `None` follows it.
+    pub async fn next(&mut self) -> Option<Result<Job, AdminError>> {
+        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
+    }
+
+    /// The id under which the description of the queue lists this worker.
+    pub fn member_id(&self) -> &str {
+        &self.member
+    }
+
+    /// Stops in order: returns the jobs that have not begun to the queue, waits until each other job is acknowledged or has lost
+    /// its lock, and leaves the queue.
+    ///
+    /// Locks are renewed meanwhile. So a job that the calling task still holds delays the end by up to
+    /// [`renew_for`](crate::WorkerBuilder::renew_for).
+    pub async fn close(self) -> Result<(), AdminError> {
+        drop(self.jobs);
+        self.driver.await.unwrap_or_else(|_| Err(closed("close the worker")))
+    }
+}
+
+impl Stream for Worker {
+    type Item = Result<Job, AdminError>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        loop {
+            match ready!(self.jobs.poll_recv(context)) {
+                // Another worker may have this record by now.
+                Some(Ok(job)) if job.is_lost() => {}
+                next => return Poll::Ready(next.map(|job| job.map(Job::begun))),
+            }
+        }
+    }
+}
