@@ -21,6 +21,7 @@ use crate::log::LogCommand;
 use crate::logging;
 use crate::man;
 use crate::produce::ProduceArgs;
+use crate::queue::QueueCommand;
 use crate::ready::ReadyArgs;
 use crate::republish::RepublishArgs;
 use crate::security::SecurityCommand;
@@ -29,6 +30,7 @@ use crate::top::TopArgs;
 use crate::topic::TopicCommand;
 use crate::transaction::TransactionCommand;
 use crate::web_console::ConsoleArgs;
+use crate::work::WorkArgs;
 
 /// How each shell loads the script.
 const INSTALL: &str = "Have your shell load it each time it starts:\n\n  \
@@ -83,6 +85,11 @@ enum Command {
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(GroupCommand),
+    /// Create and change queues, whose workers share single records
+    #[command(subcommand)]
+    Queue(Box<QueueCommand>),
+    /// Run a command for each record of a queue
+    Work(Box<WorkArgs>),
     /// List, describe and abort transactions
     #[command(subcommand)]
     Transaction(TransactionCommand),
@@ -147,6 +154,8 @@ impl Cli {
             Command::Find(args) => args.run(console),
             Command::Republish(args) => args.run(console),
             Command::Group(command) => command.run(console),
+            Command::Queue(command) => command.run(console),
+            Command::Work(args) => args.run(console),
             Command::Transaction(command) => command.run(console),
             Command::Cluster(command) => command.run(console),
             Command::Backup(command) => command.run(console),

@@ -29,6 +29,7 @@ mod man;
 mod mounts;
 mod private_file;
 mod produce;
+mod queue;
 mod reader;
 mod ready;
 mod republish;
@@ -46,6 +47,7 @@ mod topic;
 mod transaction;
 mod wait;
 mod web_console;
+mod work;
 mod wrap;
 
 use std::process::ExitCode;

@@ -83,6 +83,7 @@ const fn status_of(code: ErrorCode) -> u16 {
         | Code::UserExists
         | Code::GroupNotEmpty
         | Code::GroupKind
+        | Code::LockLost
         | Code::UnknownMember
         | Code::SecurityDisabled
         | Code::UnsupportedVersion

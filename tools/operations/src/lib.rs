@@ -18,6 +18,7 @@ pub mod find;
 pub mod groups;
 pub mod monitor;
 pub mod publish;
+pub mod queues;
 pub mod read;
 mod remedy;
 mod results;

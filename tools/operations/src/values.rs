@@ -30,6 +30,14 @@ pub fn past(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// Like [`duration`], but only 0 needs no unit: a delay of `10` rarely means 10 ms.
+pub fn duration_with_unit(text: &str) -> Result<Duration, String> {
+    match text.trim().parse::<u64>() {
+        Ok(number @ 1..) => Err(format!("the unit is missing: write {number}s or {number}ms")),
+        _ => duration(text),
+    }
+}
+
 /// Encodes bytes in base64 if they are not UTF-8 text, which would not keep them.
 pub fn exact(bytes: Option<&[u8]>) -> Option<String> {
     bytes.filter(|bytes| str::from_utf8(bytes).is_err()).map(|bytes| STANDARD.encode(bytes))

@@ -18,8 +18,13 @@ pub(crate) const FIELDS_NEED_VALUES: &str = "--key, --key-separator, --key-field
 pub(crate) const MORE_TOPICS: &str = "repeat the option for more";
 pub(crate) const NO_ROLE: &str =
     "name a role: --write, --read, --group, --manage, --monitor or --admin";
+pub(crate) const CREATE_TOPICS: &str = "--create-topics creates it";
+pub(crate) const OTHER_DEAD_LETTERS: &str =
+    "name another topic with --dead-letter-topic, or drop dead records with --no-dead-letters";
 
 const HTTP_FORMS: &[(&str, &str)] = &[
+    (CREATE_TOPICS, "create_topics creates it"),
+    (OTHER_DEAD_LETTERS, "name another dead_letter_topic, or an empty one to drop dead records"),
     (MORE_TOPICS, "name each topic separately"),
     (NO_ROLE, "name at least one role"),
     (UNREACHABLE, "is a broker running there?"),
@@ -67,6 +72,8 @@ fn request(command: &str) -> Option<String> {
         [noun @ ("topic" | "group" | "user" | "transaction"), "list"] => format!("GET /v1/{noun}s"),
         ["transaction", "list", "--all"] => "GET /v1/transactions?all=true".to_owned(),
         [noun @ ("topic" | "group"), "describe", name] => format!("GET /v1/{noun}s/{name}"),
+        ["queue", "create"] => "POST /v1/queues".to_owned(),
+        ["queue", "alter", name] => format!("PATCH /v1/queues/{name}"),
         ["topic", "create", _] => "POST /v1/topics".to_owned(),
         ["topic", "alter", name, "--replication-factor", factor] => {
             format!("PATCH /v1/topics/{name} {{\"replication_factor\":{factor}}}")

@@ -9,6 +9,7 @@ use super::machine::{MachineArgs, machine_line};
 use super::options::WorkloadArgs;
 use super::plan::{Plan, Workload};
 use super::progress::Progress;
+use super::queue::QueueArgs;
 use super::report::Report;
 use super::run::run;
 use super::show::show;
@@ -31,6 +32,8 @@ pub(crate) enum BenchCommand {
     Mixed(WorkloadArgs),
     /// Consumer groups: commits, heartbeats, joining, stalls, loading
     Groups(GroupsArgs),
+    /// Queues: one key, an idle worker, many keys in order, a stuck key, skewed keys
+    Queue(QueueArgs),
     /// Transactions: one after another, and the cost of regular commits at full speed
     Transactions(TransactionsArgs),
     /// Draw latency against rate from the JSON results of earlier runs, and compare them
@@ -45,6 +48,7 @@ impl BenchCommand {
         let (workload, args) = match self {
             Self::Machine(args) => return args.run(console),
             Self::Groups(args) => return args.run(console),
+            Self::Queue(args) => return args.run(console),
             Self::Transactions(args) => return args.run(console),
             Self::Plot(args) => return args.run(console),
             Self::Produce(args) => (Workload::Produce, args),

@@ -18,6 +18,9 @@ pub(super) struct Counters {
     /// The number of loaded partitions of `__consumer_offsets`, and of the records in them.
     pub(super) shard_loads: f64,
     pub(super) shard_load_records: f64,
+    /// The bytes that queues have read again to find the next record of a key.
+    pub(super) rescanned_bytes: f64,
+    pub(super) resident_bytes: f64,
 }
 
 impl Counters {
@@ -43,6 +46,8 @@ impl Counters {
             heartbeats: combine(self.heartbeats, other.heartbeats),
             shard_loads: combine(self.shard_loads, other.shard_loads),
             shard_load_records: combine(self.shard_load_records, other.shard_load_records),
+            rescanned_bytes: combine(self.rescanned_bytes, other.rescanned_bytes),
+            resident_bytes: combine(self.resident_bytes, other.resident_bytes),
         }
     }
 
@@ -57,6 +62,8 @@ impl Counters {
             heartbeats: metrics.sum("thalweg_requests_total", "request=\"group_heartbeat\""),
             shard_loads: sum("thalweg_group_shard_loads_total"),
             shard_load_records: sum("thalweg_group_shard_load_records_total"),
+            rescanned_bytes: sum("thalweg_queue_rescanned_bytes_total"),
+            resident_bytes: sum("process_resident_memory_bytes"),
         }
     }
 }

@@ -28,6 +28,7 @@ mod phase;
 mod pipeline;
 mod plan;
 mod progress;
+mod queue;
 mod read;
 mod report;
 mod retired;

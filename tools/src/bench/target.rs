@@ -158,13 +158,19 @@ impl Target {
         Ok(())
     }
 
-    /// The usage since the brokers started.
-    pub(super) async fn usage(&self) -> Result<Usage, Failure> {
+    /// The sum over the brokers; `None` if their metrics are unknown.
+    pub(super) async fn counters(&self) -> Result<Option<Counters>, Failure> {
         let mut counters: Option<Counters> = None;
         for http in &self.http {
             let read = Counters::read(http).await?;
             counters = Some(counters.unwrap_or_default().plus(read));
         }
+        Ok(counters)
+    }
+
+    /// The usage since the brokers started.
+    pub(super) async fn usage(&self) -> Result<Usage, Failure> {
+        let counters = self.counters().await?;
         let of_metrics = counters.map(|counters| counters.cpu_seconds);
         let cpu_seconds = if self.embedded.is_empty() {
             of_metrics

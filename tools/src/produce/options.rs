@@ -81,6 +81,10 @@ pub(crate) struct ProduceArgs {
     #[arg(long = "header", value_name = "NAME=VALUE", value_parser = values::pair)]
     headers: Vec<(String, String)>,
 
+    /// The time until queues deliver each record, such as 30s or 10min; consumers read it at once
+    #[arg(long, value_name = "TIME", value_parser = values::duration_with_unit, allow_hyphen_values = true)]
+    delay: Option<Duration>,
+
     /// The partition for every record (default: chosen by key; records without a key are spread over all)
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
     partition: Option<i32>,
@@ -187,6 +191,9 @@ impl ProduceArgs {
         let described = client.admin().describe_topic(&self.topic).await?;
         let signals = EndSignals::watch()?;
         let rules = TopicRules::new(&described, self.is_compressed());
+        if let Some(warning) = rules.delay_warning(&shape) {
+            console.note(&format!("warning: {warning}"));
+        }
         let input = Input::read(&self.files, &shape, rules)?;
         let (builder, topic) = (self.producer(&client, &described), self.topic.as_str());
         let Some(id) = &self.transaction else {
@@ -281,6 +288,7 @@ impl ProduceArgs {
             key,
             timestamp_field: self.timestamp_field.clone(),
             headers: self.headers.clone(),
+            delay: self.delay,
             partition: self.partition,
             keeps_partitions: self.keep_partitions,
         };

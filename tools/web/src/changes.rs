@@ -51,7 +51,7 @@ pub(crate) async fn guard_changes(
     // Before the change, which goes on if the caller disconnects. Without the query, which may hold a record's key.
     let (user, method, path) = (caller.user(), parts.method.as_str(), parts.uri.path());
     if effect == Effect::Publishes {
-        tracing::debug!(user, address, path, "records are published over HTTP");
+        tracing::debug!(user, address, path, "records are published or worked on over HTTP");
     } else {
         tracing::info!(user, address, method, path, "a change is requested over HTTP");
     }

@@ -19,7 +19,7 @@ pub(crate) fn document(routes: &[Route]) -> Value {
         "info": {
             "title": "Thalweg",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "Records, topics and groups of a Thalweg cluster, through any of its brokers. For \
+            "description": "Records, topics, groups and queues of a Thalweg cluster, through any of its brokers. For \
                 `application/x-ndjson`, a schema describes each line.",
         },
         "paths": paths,

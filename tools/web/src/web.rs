@@ -18,7 +18,7 @@ use crate::options::{Access, Options, Provider};
 /// The memory for the bodies of all requests.
 const BODIES_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// The memory for the newest records of all requests. Separate, so that slow readers cannot stop publishing.
+/// The memory for the newest and the received records of all requests. Separate, so that slow readers cannot stop publishing.
 const NEWEST_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The interval at which unused credentials are dropped.
@@ -109,6 +109,10 @@ impl Web {
     /// All committed records of a topic, within the memory that the readers of this server share.
     pub(crate) fn read_request(&self, topic: &str) -> ReadRequest {
         ReadRequest { newest_budget: self.0.newest_budget.clone(), ..ReadRequest::new(topic) }
+    }
+
+    pub(crate) fn records_budget(&self) -> &MemoryBudget {
+        &self.0.newest_budget
     }
 
     pub(crate) fn body_budget(&self) -> &MemoryBudget {

@@ -1,5 +1,7 @@
 //! Finds the records that a topic would refuse, before any record is sent.
 
+use std::time::Duration;
+
 use thalweg_client::{Client, DescribedTopic, ErrorCode, TopicId};
 use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::codec::varint;
@@ -46,6 +48,8 @@ pub struct TopicRules {
     pub(super) is_replicated: bool,
     batch_bytes_max: usize,
     needs_keys: bool,
+    /// `None` if records are not deleted by age.
+    retention: Option<Duration>,
 }
 
 impl TopicRules {
@@ -57,7 +61,23 @@ impl TopicRules {
             is_replicated: topic.partitions.iter().any(|it| it.replicas.len() > 1),
             batch_bytes_max: if is_compressed { usize::MAX } else { batch_bytes_max(topic) },
             needs_keys: setting(topic, "cleanup.policy").contains("compact"),
+            retention: setting(topic, "retention.ms")
+                .parse()
+                .ok()
+                .filter(|_| setting(topic, "cleanup.policy").contains("delete"))
+                .map(Duration::from_millis),
         }
+    }
+
+    /// A warning if retention may delete the records before they are due.
+    pub fn delay_warning(&self, shape: &Shape) -> Option<String> {
+        let retention =
+            self.retention.filter(|it| shape.delay.is_some_and(|delay| delay >= *it))?;
+        Some(format!(
+            "topic {} keeps records for only {}, so they may be deleted before their delay ends; raise its retention.ms",
+            shape.topic,
+            values::age(retention)
+        ))
     }
 
     /// Fails if the topic or the partition does not exist.

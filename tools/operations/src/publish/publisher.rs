@@ -67,7 +67,8 @@ impl Publisher {
         let rules = TopicRules::fetch(client, shape).await?;
         let purpose = Purpose::new(rules, rules.check_all(shape, body).await?);
         let producer = self.take(client, purpose).await?;
-        let publication = deliver(&producer, shape, body, body.parts(shape)?).await;
+        let mut publication = deliver(&producer, shape, body, body.parts(shape)?).await;
+        publication.warnings.extend(rules.delay_warning(shape));
         if publication.failed.is_empty() {
             self.keep(purpose, producer);
         }

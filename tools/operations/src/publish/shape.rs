@@ -1,17 +1,19 @@
 //! Converts a line to a record with key, value, timestamp, headers and partition.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use thalweg_client::Record;
+use thalweg_client::{DELIVER_AT_HEADER, Record};
 
 use super::draft::Draft;
 use super::fields::FieldPath;
 use super::json;
 use super::table;
 use crate::Failure;
+use crate::clock::wall_clock;
 use crate::text::CsvOptions;
 use crate::wording::FIELDS_NEED_VALUES;
 
@@ -53,6 +55,8 @@ pub struct Shape {
     pub key: KeySource,
     pub timestamp_field: Option<FieldPath>,
     pub headers: Vec<(String, String)>,
+    /// The time from the reading of a line until queues deliver its record.
+    pub delay: Option<Duration>,
     pub partition: Option<i32>,
     /// Whether a whole record goes to the partition that it names.
     pub keeps_partitions: bool,
@@ -75,6 +79,7 @@ impl Shape {
             key: KeySource::Line,
             timestamp_field: None,
             headers: Vec::new(),
+            delay: None,
             partition: None,
             keeps_partitions: false,
         }
@@ -94,6 +99,8 @@ impl Shape {
             "`--keep-partitions` needs `--format json`, whose records name their partitions"
         } else if self.keeps_partitions && self.partition.is_some() {
             "`--keep-partitions` and `--partition` exclude each other"
+        } else if self.delay.is_some() && self.headers.iter().any(|it| it.0 == DELIVER_AT_HEADER) {
+            "a delay sets the header thalweg.deliver.at: leave out the delay or the header"
         } else if !is_csv && !self.format.is_value() && takes_fields {
             FIELDS_NEED_VALUES
         } else {
@@ -154,6 +161,12 @@ impl Shape {
                 (draft.key, draft.value) = (Some(key.into()), Some(value.into()));
             }
             KeySource::Line | KeySource::Field(_) => {}
+        }
+        if let Some(delay) = self.delay {
+            let delay_ms = i64::try_from(delay.as_millis()).unwrap_or(i64::MAX);
+            let due = wall_clock().get().saturating_add(delay_ms).to_string();
+            draft.headers.retain(|(name, _)| name != DELIVER_AT_HEADER);
+            draft.headers.push((DELIVER_AT_HEADER.into(), Some(due.into_bytes().into())));
         }
         Ok(Some(draft))
     }

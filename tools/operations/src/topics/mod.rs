@@ -11,7 +11,7 @@ mod health;
 mod list;
 mod loss;
 mod selection;
-mod settings;
+pub(crate) mod settings;
 mod sources;
 mod units;
 

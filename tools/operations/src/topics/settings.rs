@@ -12,19 +12,19 @@ use crate::failure::Failure;
 pub const MINIMUM: &str = "min.insync.replicas";
 
 /// Settings in a request, by name.
-pub(super) type Settings = BTreeMap<String, SettingValue>;
+pub(crate) type Settings = BTreeMap<String, SettingValue>;
 
 /// The value of a setting.
 #[derive(Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "the value of a setting must be a text, a number or a boolean")]
-pub(super) enum SettingValue {
+pub(crate) enum SettingValue {
     Text(String),
     Number(serde_json::Number),
     Flag(bool),
 }
 
 /// Reads [`Settings`] as the pairs of texts that the broker takes.
-pub(super) fn pairs<'de, D: Deserializer<'de>>(json: D) -> Result<Vec<(String, String)>, D::Error> {
+pub(crate) fn pairs<'de, D: Deserializer<'de>>(json: D) -> Result<Vec<(String, String)>, D::Error> {
     let text = |value| match value {
         SettingValue::Text(text) => text,
         SettingValue::Number(number) => number.to_string(),

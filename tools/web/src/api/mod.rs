@@ -4,6 +4,7 @@ mod cluster;
 mod groups;
 mod offsets;
 mod parameters;
+mod queues;
 mod records;
 mod routes;
 mod topics;

@@ -1,6 +1,6 @@
 //! The table of the API's routes.
 
-use super::{cluster, groups, offsets, records, topics};
+use super::{cluster, groups, offsets, queues, records, topics};
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -10,6 +10,7 @@ pub(crate) fn routes() -> Vec<Route> {
         records::routes(),
         groups::routes(),
         offsets::routes(),
+        queues::routes(),
     ];
     routes.into_iter().flatten().collect()
 }

@@ -57,9 +57,10 @@ impl FromRequest<Web> for RawBody {
     }
 }
 
-struct Budgeted {
-    bytes: Vec<u8>,
-    memory: Reservation,
+/// Bytes that count against a budget until they are dropped.
+pub(crate) struct Budgeted {
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) memory: Reservation,
 }
 
 impl AsRef<[u8]> for Budgeted {

@@ -5,6 +5,6 @@ mod parameters;
 mod url;
 mod values;
 
-pub(crate) use body::{Form, JsonBody, RawBody};
+pub(crate) use body::{Budgeted, Form, JsonBody, RawBody};
 pub(crate) use parameters::is_set;
 pub(crate) use url::{Path, Query};

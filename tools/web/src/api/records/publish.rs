@@ -40,6 +40,8 @@ pub(super) struct PublishQuery {
     /// A header for every record, written as `NAME=VALUE`.
     #[serde(default)]
     header: Vec<String>,
+    /// The time until queues deliver each record, such as `30s` or `10min`. Consumers read it at once.
+    delay: Option<String>,
     /// The partition for every record. By default the key chooses it, and records without a key are spread over all.
     #[schemars(range(min = 0))]
     partition: Option<i32>,
@@ -76,6 +78,7 @@ impl PublishQuery {
             key: key.unwrap_or(KeySource::Line),
             timestamp_field: optional("timestamp_field", timestamp_field, str::parse)?,
             headers: repeated("header", &self.header, values::pair)?,
+            delay: optional("delay", self.delay.as_deref(), values::duration_with_unit)?,
             partition: self.partition,
             keeps_partitions: self.keep_partitions,
         })

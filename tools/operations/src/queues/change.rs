@@ -1,0 +1,223 @@
+//! Creates a queue, or changes its topics and settings. All checks come before the first change.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use thalweg_base::config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
+use thalweg_client::{Admin, DescribedGroup, ErrorCode, GroupSetting, NewQueue};
+
+use super::options::{Changes, QueueOptions, presets};
+use super::topics::{missing_dead_letter_topic, missing_topics, unfit};
+use crate::failure::Failure;
+use crate::failure_kind::FailureKind;
+use crate::results::Warned;
+use crate::topics::seconds_warnings;
+use crate::values;
+
+const NAME_BYTES_MAX: usize = 255;
+
+/// A queue to create.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct QueueRequest {
+    /// The name. A consumer group with this name and without members becomes the queue, at the same offsets.
+    #[schemars(length(min = 1))]
+    pub group: String,
+    /// Succeed even if the queue exists already; it is not changed.
+    #[serde(default)]
+    pub if_not_exists: bool,
+    #[serde(flatten)]
+    pub options: QueueOptions,
+}
+
+/// Changes to a queue. Its topics stay, and the named topics are added.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct QueueChange {
+    /// Settings to reset to their defaults, which are those of Kafka.
+    #[serde(default)]
+    pub resets: Vec<String>,
+    #[serde(flatten)]
+    pub options: QueueOptions,
+}
+
+/// A queue after its creation or change.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct QueueDone {
+    pub group: String,
+    /// False if the queue existed already.
+    pub created: bool,
+    pub topics: BTreeSet<String>,
+    /// The topics that this request has created, including the dead-letter topic.
+    pub created_topics: Vec<String>,
+    pub ordered: bool,
+    /// 0 is unlimited.
+    pub attempts: u16,
+    pub lock_ms: u64,
+    pub backoff_ms: u64,
+    pub backoff_max_ms: u64,
+    pub dead_letter_topic: Option<String>,
+}
+
+/// The group before the change.
+struct Before {
+    topics: BTreeSet<String>,
+    /// The settings that are not at their defaults.
+    settings: BTreeMap<String, String>,
+}
+
+pub async fn create(admin: &Admin, request: &QueueRequest) -> Result<Warned<QueueDone>, Failure> {
+    let QueueRequest { group, if_not_exists, options } = request;
+    if !(1..=NAME_BYTES_MAX).contains(&group.len()) {
+        return Err(Failure::usage(format!("the name of a queue has 1 to {NAME_BYTES_MAX} bytes")));
+    }
+    if options.topics.is_empty() {
+        return Err(Failure::usage("a queue needs at least one topic"));
+    }
+    let mut changes = options.changes(&[])?;
+    let existing = match admin.describe_queue(group).await {
+        Ok(queue) if *if_not_exists => {
+            let Before { topics, settings } =
+                Before::read(admin, group, Some(&queue.group)).await?;
+            let result = QueueDone::new(group, topics, &settings);
+            return Ok(Warned { result, warnings: Vec::new() });
+        }
+        Ok(_) => {
+            let text =
+                format!("queue {group} exists already; `thalweg queue alter {group}` changes it");
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        Err(error) => match error.code() {
+            Some(ErrorCode::UnknownGroup) => None,
+            Some(ErrorCode::GroupKind) => Some(idle_group(admin, group).await?),
+            _ => return Err(error.into()),
+        },
+    };
+    let (before, presets) = (Before::read(admin, group, existing.as_ref()).await?, presets(group));
+    let kept = before
+        .settings
+        .iter()
+        .filter(|(key, value)| !changes.contains_key(*key) && presets.get(*key) != Some(*value));
+    let mut warnings: Vec<_> = kept
+        .map(|(key, value)| format!("note: {key}={value} was set for this name before, and stays"))
+        .collect();
+    if existing.is_some() {
+        warnings
+            .push(format!("note: the queue continues at the offsets of consumer group {group}"));
+    }
+    for (key, value) in presets.into_iter().filter(|(key, _)| !before.settings.contains_key(key)) {
+        changes.entry(key).or_insert(Some(value));
+    }
+    let done = apply(admin, group, options, changes, before).await?;
+    warnings.extend(done.warnings);
+    Ok(Warned { result: QueueDone { created: true, ..done.result }, warnings })
+}
+
+pub async fn alter(
+    admin: &Admin,
+    group: &str,
+    change: &QueueChange,
+) -> Result<Warned<QueueDone>, Failure> {
+    let QueueChange { resets, options } = change;
+    if resets.is_empty() && *options == QueueOptions::default() {
+        return Err(Failure::usage("nothing to change: name a setting, or a topic to add"));
+    }
+    let mut changes = options.changes(resets)?;
+    let queue = admin.describe_queue(group).await?;
+    let before = Before::read(admin, group, Some(&queue.group)).await?;
+    let names_topic = options.dead_letter_topic.as_ref().is_some_and(|name| !name.is_empty());
+    if names_topic && !before.settings.contains_key(DEAD_LETTER_COPY) {
+        changes.entry(DEAD_LETTER_COPY.to_owned()).or_insert(Some("true".to_owned()));
+    }
+    apply(admin, group, options, changes, before).await
+}
+
+async fn idle_group(admin: &Admin, group: &str) -> Result<DescribedGroup, Failure> {
+    let described = admin.describe_group(group).await?;
+    if described.members.is_empty() {
+        return Ok(described);
+    }
+    let members = values::count(described.members.len(), "member");
+    let text = format!(
+        "{group} is a consumer group with {members}; stop the group first, or choose another name"
+    );
+    Err(Failure::new(FailureKind::Refused(ErrorCode::GroupNotEmpty), text))
+}
+
+async fn apply(
+    admin: &Admin,
+    group: &str,
+    options: &QueueOptions,
+    changes: Changes,
+    before: Before,
+) -> Result<Warned<QueueDone>, Failure> {
+    let (start, Before { mut topics, mut settings }) = (options.start()?, before);
+    topics.extend(options.topics.clone());
+    let mut missing = missing_topics(admin, options).await?;
+    let dead_letters =
+        changes.get(DEAD_LETTER_TOPIC).map_or(settings.get(DEAD_LETTER_TOPIC), Option::as_ref);
+    if let Some(name) = dead_letters.map(|name| name.trim()).filter(|name| !name.is_empty()) {
+        if topics.contains(name) {
+            return Err(unfit(name, "it is a topic of the queue"));
+        }
+        // A change of other settings needs no right on that topic.
+        if changes.contains_key(DEAD_LETTER_TOPIC) || !options.topics.is_empty() {
+            missing.extend(missing_dead_letter_topic(admin, name).await?);
+        }
+    }
+    // The settings come first: the broker checks them, and no record may be delivered without its key order.
+    if !changes.is_empty() {
+        settings = own_settings(admin.alter_group_settings(group, changes).await?);
+    }
+    let mut created_topics = Vec::new();
+    for (name, topic) in missing {
+        if admin.create_topic_if_missing(topic).await? {
+            created_topics.push(name);
+        }
+    }
+    if !options.topics.is_empty() {
+        let added: BTreeSet<String> = options.topics.iter().cloned().collect();
+        let queue = added.into_iter().fold(NewQueue::new(group).start_at(start), NewQueue::topic);
+        admin.create_queue(queue).await?;
+    }
+    let result = QueueDone { created_topics, ..QueueDone::new(group, topics, &settings) };
+    let warnings = seconds_warnings(options.configs.iter().map(|(key, value)| (key, value)));
+    Ok(Warned { result, warnings })
+}
+
+impl Before {
+    async fn read(
+        admin: &Admin,
+        group: &str,
+        described: Option<&DescribedGroup>,
+    ) -> Result<Self, Failure> {
+        let topics =
+            described.iter().flat_map(|it| &it.offsets).map(|it| it.name.clone()).collect();
+        Ok(Self { topics, settings: own_settings(admin.group_settings(group).await?) })
+    }
+}
+
+fn own_settings(all: Vec<GroupSetting>) -> BTreeMap<String, String> {
+    all.into_iter().filter(|it| !it.is_default).map(|it| (it.key, it.value)).collect()
+}
+
+impl QueueDone {
+    fn new(group: &str, topics: BTreeSet<String>, settings: &BTreeMap<String, String>) -> Self {
+        let settings = GroupSettings::of(settings);
+        let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        Self {
+            group: group.to_owned(),
+            created: false,
+            topics,
+            created_topics: Vec::new(),
+            ordered: settings.orders_by_key,
+            attempts: settings.attempts_max,
+            lock_ms: ms(settings.lock_duration),
+            backoff_ms: ms(settings.backoff),
+            backoff_max_ms: ms(settings.backoff_max),
+            dead_letter_topic: settings.dead_letter_topic.map(|name| name.to_string()),
+        }
+    }
+}

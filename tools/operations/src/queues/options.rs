@@ -1,0 +1,101 @@
+//! The options that the creation and the change of a queue share, and the settings for which they stand.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use thalweg_base::config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC};
+use thalweg_client::StartAt;
+
+use crate::failure::Failure;
+use crate::read::StartFrom;
+use crate::topics::settings::{self, Settings};
+use crate::values;
+
+const BACKOFF: &str = "share.retry.backoff.ms";
+
+/// Values of settings, by name. `None` restores Kafka's default.
+pub(super) type Changes = BTreeMap<String, Option<String>>;
+
+/// The topics and settings of a queue.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct QueueOptions {
+    /// Topics whose records become jobs.
+    #[serde(default)]
+    pub topics: Vec<String>,
+    /// Create those of the topics that do not exist.
+    #[serde(default)]
+    pub create_topics: bool,
+    /// Where to start in partitions without an offset of the group: `beginning` (the default), `end`, a time, or how long ago.
+    pub from: Option<String>,
+    /// Deliver a record only when all earlier records of its key are finished.
+    pub ordered: Option<bool>,
+    /// The most deliveries of a record; 0 is unlimited. A new queue has 5.
+    #[schemars(range(max = 32_767))]
+    pub attempts: Option<u16>,
+    /// The time in which a worker must acknowledge a record or renew its lock. A new queue has `30s`.
+    pub lock: Option<String>,
+    /// The delay after the first failed attempt, which doubles with each attempt. A new queue has `1s`.
+    pub backoff: Option<String>,
+    /// The topic for records that are rejected or out of attempts; it is created if necessary. An empty name drops them. A new
+    /// queue has `dlq.GROUP`.
+    pub dead_letter_topic: Option<String>,
+    /// Other settings of the group, such as `share.retry.backoff.max.ms`.
+    #[serde(default, deserialize_with = "settings::pairs")]
+    #[schemars(with = "Settings", default = "serde_json::Map::new")]
+    pub configs: Vec<(String, String)>,
+}
+
+impl QueueOptions {
+    pub(super) fn start(&self) -> Result<StartAt, Failure> {
+        let Some(text) = &self.from else { return Ok(StartAt::Earliest) };
+        if self.topics.is_empty() {
+            return Err(Failure::usage(
+                "a start applies only to added topics; `thalweg group reset` moves a queue",
+            ));
+        }
+        let StartFrom(start) = text.parse().map_err(|it: String| invalid("from", text, &it))?;
+        Ok(start)
+    }
+
+    /// The settings that these options and `resets` name. Each may be named only once.
+    pub(super) fn changes(&self, resets: &[String]) -> Result<Changes, Failure> {
+        let time = |name: &str, text: Option<&str>| -> Result<Option<String>, Failure> {
+            let Some(text) = text else { return Ok(None) };
+            let time = values::duration_with_unit(text).map_err(|it| invalid(name, text, &it))?;
+            Ok(Some(time.as_millis().to_string()))
+        };
+        let named = [
+            ("share.ordering", self.ordered.map(|it| if it { "key" } else { "none" }.to_owned())),
+            ("share.delivery.count.limit", self.attempts.map(|count| count.to_string())),
+            ("share.record.lock.duration.ms", time("lock", self.lock.as_deref())?),
+            (BACKOFF, time("backoff", self.backoff.as_deref())?),
+            (DEAD_LETTER_TOPIC, self.dead_letter_topic.clone()),
+        ];
+        let named = named.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
+        let set = named.chain(self.configs.clone()).map(|(key, value)| (key, Some(value)));
+        let mut changes = Changes::new();
+        for (key, value) in set.chain(resets.iter().map(|key| (key.clone(), None))) {
+            if changes.insert(key.clone(), value).is_some() {
+                return Err(Failure::usage(format!("the setting {key} is given twice")));
+            }
+        }
+        Ok(changes)
+    }
+}
+
+/// The settings in which a new queue differs from Kafka's defaults, so that it skips and drops no record.
+pub(super) fn presets(group: &str) -> BTreeMap<String, String> {
+    let presets: [(&str, &str); 5] = [
+        ("share.auto.offset.reset", "earliest"),
+        ("share.isolation.level", "read_committed"),
+        (BACKOFF, "1000"),
+        (DEAD_LETTER_TOPIC, &format!("dlq.{group}")),
+        (DEAD_LETTER_COPY, "true"),
+    ];
+    presets.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+}
+
+fn invalid(name: &str, text: &str, problem: &str) -> Failure {
+    Failure::usage(format!("{name} is {text:?}: {problem}"))
+}

@@ -1,0 +1,75 @@
+//! Runs the measurements of `thalweg bench queue`, and prints its report.
+
+use serde::Serialize;
+use thalweg_operations::failure::Failure;
+
+use super::super::figure::{Figure, show_figures};
+use super::super::folder::folder;
+use super::super::machine::Machine;
+use super::super::plan::Durability;
+use super::super::progress::Progress;
+use super::super::target::Target;
+use super::options::{Measurement, QueueArgs};
+use super::site::{NUMBER_BYTES, Site};
+use super::{backlog, single, workers};
+use crate::console::Console;
+use crate::runtime::runtime;
+use crate::signals::until_interrupted;
+
+const RECORD_BYTES_MAX: usize = 512 * 1024;
+
+#[derive(Debug, Serialize)]
+struct Report {
+    workload: &'static str,
+    figures: Vec<Figure>,
+    machine: Machine,
+}
+
+impl QueueArgs {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        if self.duration.is_zero() || self.zipf_duration.is_zero() {
+            return Err(Failure::usage("a duration of 0: expected a longer time, such as 3s"));
+        }
+        for size in [self.record_size, self.small_record_size] {
+            if !(NUMBER_BYTES..=RECORD_BYTES_MAX).contains(&size) {
+                let text = format!("a record size of {size}: expected {NUMBER_BYTES} to 512KiB");
+                return Err(Failure::usage(text));
+            }
+        }
+        let progress = Progress::new(console.errors_are_terminal());
+        let runtime = runtime()?;
+        let result = runtime.block_on(until_interrupted(self.report(&progress)));
+        progress.finish();
+        runtime.shutdown_background();
+        let report = result?;
+        if console.is_json() {
+            console.json(&report)
+        } else {
+            Ok(show_figures(console, &report.figures, &report.machine)?)
+        }
+    }
+
+    async fn report(&self, progress: &Progress) -> Result<Report, Failure> {
+        let folder = folder(self.target.data_dir.as_deref())?;
+        let target = Target::open(&self.target, folder.path()).await?;
+        let figures = self.measure(&target, progress).await.map_err(|it| target.explain(it));
+        target.end()?;
+        let machine = Machine::describe(folder.path(), Some(Durability::Synced));
+        Ok(Report { workload: "queue", figures: figures?, machine })
+    }
+
+    async fn measure(&self, target: &Target, progress: &Progress) -> Result<Vec<Figure>, Failure> {
+        let site = Site { args: self, target, client: target.client()?, progress };
+        let mut figures = Vec::new();
+        for measurement in &self.only {
+            figures.extend(match measurement {
+                Measurement::Latency => site.with_queue(true, single::latency(&site)).await?,
+                Measurement::Keys => backlog::keys(&site).await?,
+                Measurement::StuckKey => site.with_queue(true, backlog::stuck_key(&site)).await?,
+                Measurement::Workers => site.with_queue(false, workers::measure(&site)).await?,
+                Measurement::Zipf => site.with_queue(true, backlog::zipf(&site)).await?,
+            });
+        }
+        Ok(figures)
+    }
+}

@@ -1,0 +1,78 @@
+//! The time for single jobs, in units of a synced write.
+
+use std::time::Duration;
+
+use thalweg_client::Record;
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+
+use super::super::figure::Figure;
+use super::super::latency::Latencies;
+use super::super::number::share;
+use super::site::{Site, next, value};
+
+/// The aims, in single synced writes.
+const ONE_KEY_WRITES_MAX: f64 = 1.5;
+const IDLE_WORKER_WRITES_MAX: f64 = 3.0;
+
+/// The time in which a worker becomes idle, so that it waits at the leader.
+const IDLE_PAUSE: Duration = Duration::from_millis(2);
+
+/// The first tenth of the samples is the warm-up.
+fn summarize(samples: &[Duration]) -> Latencies {
+    let mut latencies = Latencies::new();
+    for sample in &samples[samples.len() / 10..] {
+        latencies.record(*sample);
+    }
+    latencies
+}
+
+/// The writes of the control are the backlog of the one key.
+pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
+    let (producer, value) = (site.client.producer().build().await?, value(site.args.record_size)?);
+    let record = || Record::to(&site.args.topic).key("one").value(&value);
+
+    site.progress.phase("writing single records");
+    let (started, mut writes) = (Started::now(), Vec::new());
+    while writes.is_empty() || started.elapsed() < site.args.duration {
+        let begun = Started::now();
+        producer.send(record()).await?.await?;
+        writes.push(begun.elapsed());
+    }
+
+    site.progress.phase("working on one key");
+    let (mut worker, mut one_key) = (site.worker(1).await?, Vec::new());
+    for _ in &writes {
+        let begun = Started::now();
+        next(&mut worker).await?.accept().await?;
+        one_key.push(begun.elapsed());
+    }
+
+    site.progress.phase("waking an idle worker");
+    let (started, mut wakes) = (Started::now(), Vec::new());
+    while wakes.is_empty() || started.elapsed() < site.args.duration {
+        tokio::time::sleep(IDLE_PAUSE).await;
+        let begun = Started::now();
+        let receipt = producer.send(record()).await?;
+        let job = next(&mut worker).await?;
+        wakes.push(begun.elapsed());
+        receipt.await?;
+        job.accept().await?;
+    }
+    worker.close().await?;
+
+    let median = |it: &Latencies| it.percentiles().map_or(0.0, |it| it.p50);
+    let writes = summarize(&writes);
+    let mut figures = Figure::latencies("control: a single synced write", &writes);
+    for (what, samples, aim) in [
+        ("a record of one key", one_key, ONE_KEY_WRITES_MAX),
+        ("from the producer to an idle worker", wakes, IDLE_WORKER_WRITES_MAX),
+    ] {
+        let latencies = summarize(&samples);
+        let ratio = share(median(&latencies), median(&writes));
+        figures.extend(Figure::latencies(what, &latencies));
+        figures
+            .push(Figure::new(format!("{what}, in single writes"), ratio, "writes").at_most(aim));
+    }
+    Ok(figures)
+}

@@ -1,0 +1,166 @@
+//! `thalweg queue`: creates and changes queues. The commands of `thalweg group` do the rest.
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, Subcommand};
+use clap_complete::ArgValueCandidates;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::queues::{self, QueueChange, QueueDone, QueueOptions, QueueRequest};
+use thalweg_operations::topics::Quantity;
+use thalweg_operations::{Warned, values};
+
+use crate::complete;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::runtime::runtime;
+
+/// The subcommands of `thalweg queue`.
+#[derive(Debug, Subcommand)]
+#[command(
+    after_help = "A queue is a group: `thalweg group` lists, describes, resets and deletes it."
+)]
+pub(crate) enum QueueCommand {
+    /// Create a queue and its dead-letter topic, or turn a consumer group without members into a queue
+    Create(CreateArgs),
+    /// Change the settings of a queue, or add topics; its workers keep running
+    Alter(AlterArgs),
+}
+
+/// Options of `thalweg queue create`.
+#[derive(Debug, Args)]
+#[command(mut_arg("topics", |topics| topics.required(true)))]
+pub(crate) struct CreateArgs {
+    /// The name of the queue
+    group: String,
+    #[command(flatten)]
+    options: SharedArgs,
+    /// Succeed even if the queue exists already; it is not changed
+    #[arg(long)]
+    if_not_exists: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+/// Options of `thalweg queue alter`.
+#[derive(Debug, Args)]
+pub(crate) struct AlterArgs {
+    /// The name of the queue
+    #[arg(add = ArgValueCandidates::new(complete::groups))]
+    group: String,
+    #[command(flatten)]
+    options: SharedArgs,
+    /// Deliver records without regard to their keys
+    #[arg(long, conflicts_with = "ordered")]
+    unordered: bool,
+    /// A setting to reset to Kafka's default; may be given several times
+    #[arg(long = "reset", value_name = "KEY")]
+    resets: Vec<String>,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+#[derive(Debug, Args)]
+struct SharedArgs {
+    /// A topic whose records become jobs; may be given several times
+    #[arg(short, long = "topic", value_name = "TOPIC", add = ArgValueCandidates::new(complete::topics))]
+    topics: Vec<String>,
+    /// Create those of the topics that do not exist
+    #[arg(long, requires = "topics")]
+    create_topics: bool,
+    /// Where to start in these topics: beginning (the default), end, a time, or how long ago
+    #[arg(long, value_name = "POSITION", requires = "topics")]
+    from: Option<String>,
+    /// Deliver a record only when all earlier records of its key are finished
+    #[arg(long)]
+    ordered: bool,
+    /// The most deliveries of a record; 0 is unlimited (a new queue: 5)
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(..=32_767), allow_negative_numbers = true)]
+    attempts: Option<u16>,
+    /// The time in which a worker must acknowledge a record or renew its lock, from 1s to 12h (a new queue: 30s)
+    #[arg(long, value_name = "TIME")]
+    lock: Option<String>,
+    /// The delay after the first failed attempt; it doubles with each attempt (a new queue: 1s)
+    #[arg(long, value_name = "TIME")]
+    backoff: Option<String>,
+    /// The topic for records that are rejected or out of attempts; it is created if necessary (a new queue: dlq.GROUP)
+    #[arg(long, value_name = "TOPIC", value_parser = NonEmptyStringValueParser::new())]
+    dead_letter_topic: Option<String>,
+    /// Drop records that are rejected or out of attempts
+    #[arg(long, conflicts_with = "dead_letter_topic")]
+    no_dead_letters: bool,
+    /// Another setting of the group, such as share.retry.backoff.max.ms=1h
+    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = values::pair)]
+    configs: Vec<(String, String)>,
+}
+
+impl QueueCommand {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        runtime()?.block_on(async {
+            match self {
+                Self::Create(CreateArgs { group, options, if_not_exists, connect }) => {
+                    let request = QueueRequest { group, if_not_exists, options: options.into() };
+                    let done = queues::create(&connect.client()?.admin(), &request).await?;
+                    let heading = if done.result.created { "created" } else { "kept the existing" };
+                    show(heading, &done, console)
+                }
+                Self::Alter(AlterArgs { group, options, unordered, resets, connect }) => {
+                    let mut change = QueueChange { resets, options: options.into() };
+                    if unordered {
+                        change.options.ordered = Some(false);
+                    }
+                    let done = queues::alter(&connect.client()?.admin(), &group, &change).await?;
+                    show("changed", &done, console)
+                }
+            }
+        })
+    }
+}
+
+impl From<SharedArgs> for QueueOptions {
+    fn from(args: SharedArgs) -> Self {
+        Self {
+            topics: args.topics,
+            create_topics: args.create_topics,
+            from: args.from,
+            ordered: args.ordered.then_some(true),
+            attempts: args.attempts,
+            lock: args.lock,
+            backoff: args.backoff,
+            dead_letter_topic: args.no_dead_letters.then(String::new).or(args.dead_letter_topic),
+            configs: args.configs,
+        }
+    }
+}
+
+fn show(heading: &str, done: &Warned<QueueDone>, console: &mut Console) -> Result<(), Failure> {
+    let Warned { result: queue, warnings } = done;
+    for warning in warnings {
+        console.note(warning);
+    }
+    if console.is_json() {
+        return console.json(queue);
+    }
+    for topic in &queue.created_topics {
+        console.line(&format!("created topic {topic}"))?;
+    }
+    console.heading(&format!("{heading} queue {}", queue.group))?;
+    let time = |ms: u64| Quantity::Duration.print(ms);
+    let backoff = match (queue.backoff_ms.min(queue.backoff_max_ms), queue.backoff_max_ms) {
+        (0, _) => "none".to_owned(),
+        (first, max) if first == max => time(max),
+        (first, max) => format!("{}, doubling up to {}", time(first), time(max)),
+    };
+    let attempts =
+        if queue.attempts == 0 { "unlimited".to_owned() } else { queue.attempts.to_string() };
+    let rows: [(&str, &str); 6] = [
+        ("topics", &queue.topics.iter().map(String::as_str).collect::<Vec<_>>().join(", ")),
+        ("order", if queue.ordered { "by key" } else { "none" }),
+        ("attempts", &attempts),
+        ("lock", &time(queue.lock_ms)),
+        ("back-off", &backoff),
+        ("dead letters", queue.dead_letter_topic.as_deref().unwrap_or("dropped")),
+    ];
+    for (name, value) in rows {
+        console.line(&format!("  {name:<14}{value}"))?;
+    }
+    Ok(())
+}

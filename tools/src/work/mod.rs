@@ -1,0 +1,8 @@
+//! `thalweg work`: runs a command for each record of a queue.
+//!
+//! Standard output belongs to the commands. `run` takes jobs and reports on them; `process` runs the command of one job.
+
+mod process;
+mod run;
+
+pub(crate) use run::WorkArgs;

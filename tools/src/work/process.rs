@@ -1,0 +1,182 @@
+//! Runs the command of one job, and turns its end into a result.
+//!
+//! The command has a process group of its own. So Ctrl-C in the terminal does not reach it, and a termination also ends its
+//! children.
+
+use std::ffi::{OsStr, OsString};
+use std::io::{self, Write};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rustix::fs::{Access, access};
+use rustix::process::{Pid, Signal, kill_process_group};
+use thalweg_client::Job;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::process::{Child, ChildStderr, Command};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+/// `EX_DATAERR` of `sysexits.h`: the input is wrong, so no further attempt can help.
+const REJECTING_CODE: i32 = 65;
+
+/// The time between SIGTERM and SIGKILL.
+pub(super) const TERMINATION_GRACE: Duration = Duration::from_secs(5);
+
+/// The longest key in a variable. Linux refuses to start a program with a variable above 128 KiB.
+const KEY_BYTES_MAX: usize = 32 * 1024;
+
+/// The bytes at the end of standard error in which the last line is searched.
+const TAIL_BYTES: usize = 512;
+
+/// The wait for the end of standard error, which a child of the command may keep open.
+const TAIL_WAIT_MAX: Duration = Duration::from_secs(1);
+
+pub(super) struct JobCommand {
+    queue: String,
+    program: OsString,
+    arguments: Vec<OsString>,
+    time_limit: Duration,
+}
+
+/// The end of a command, with its reason.
+pub(super) enum Ending {
+    Succeeded,
+    Failed(String),
+    Rejected(String),
+    LockLost,
+    NotStarted(String),
+}
+
+impl JobCommand {
+    /// Fails if the program does not exist, before any record has used an attempt.
+    pub(super) fn new(
+        queue: &str,
+        words: &[OsString],
+        time_limit: Duration,
+    ) -> Result<Self, Failure> {
+        let (program, arguments) =
+            words.split_first().ok_or_else(|| Failure::usage("name a command behind --"))?;
+        if !is_executable(program) {
+            return Err(Failure::usage(format!(
+                "there is no executable program {}; a line for a shell needs `-- sh -c 'LINE'`",
+                values::shell_word(&program.to_string_lossy())
+            )));
+        }
+        let (program, arguments) = (program.clone(), arguments.to_vec());
+        Ok(Self { queue: queue.to_owned(), program, arguments, time_limit })
+    }
+
+    pub(super) async fn run(&self, job: &Job, abort: &CancellationToken) -> Ending {
+        let mut child = match self.command(job).spawn() {
+            Ok(child) => child,
+            Err(error) => {
+                return Ending::NotStarted(format!(
+                    "cannot start {}: {error}",
+                    self.program.display()
+                ));
+            }
+        };
+        let (input, value) = (child.stdin.take(), job.record().value.clone().unwrap_or_default());
+        // The command need not read its input.
+        let feeding = tokio::spawn(async move { input?.write_all(&value).await.ok() });
+        let (sender, tail) = watch::channel(Vec::new());
+        let forwarding = tokio::spawn(forward(child.stderr.take(), sender));
+        let ended = tokio::select! {
+            biased;
+            status = child.wait() => status.map_err(|error| Ending::Failed(error.to_string())),
+            () = job.lost() => Err(Ending::LockLost),
+            () = abort.cancelled() => Err(Ending::Failed("the worker was stopped".to_owned())),
+            () = tokio::time::sleep(self.time_limit) => {
+                Err(Ending::Failed(format!("no result within {}", values::span(self.time_limit))))
+            }
+        };
+        if ended.is_err() {
+            terminate(&mut child).await;
+        }
+        feeding.abort();
+        drop(timeout(TAIL_WAIT_MAX, forwarding).await);
+        let tail = tail.borrow().clone();
+        ended.map_or_else(|ending| ending, |status| judge(status, &tail))
+    }
+
+    fn command(&self, job: &Job) -> Command {
+        let (record, mut command) = (job.record(), Command::new(&self.program));
+        command.args(&self.arguments).process_group(0).kill_on_drop(true);
+        command.stdin(Stdio::piped()).stderr(Stdio::piped());
+        command.envs([
+            ("THALWEG_QUEUE", self.queue.clone()),
+            ("THALWEG_TOPIC", record.topic.to_string()),
+            ("THALWEG_PARTITION", record.partition.to_string()),
+            ("THALWEG_OFFSET", record.offset.to_string()),
+            ("THALWEG_TIMESTAMP", record.timestamp.get().to_string()),
+            ("THALWEG_ATTEMPT", job.attempt().to_string()),
+        ]);
+        command.env_remove("THALWEG_KEY").env_remove("THALWEG_KEY_BASE64");
+        if let Some(key) = record.key.as_deref().filter(|key| key.len() <= KEY_BYTES_MAX) {
+            command.env("THALWEG_KEY_BASE64", STANDARD.encode(key));
+            if !key.contains(&0) {
+                command.env("THALWEG_KEY", OsStr::from_bytes(key));
+            }
+        }
+        command
+    }
+}
+
+fn is_executable(program: &OsStr) -> bool {
+    let can_run = |file: &Path| file.is_file() && access(file, Access::EXEC_OK).is_ok();
+    if program.as_bytes().contains(&b'/') {
+        return can_run(Path::new(program));
+    }
+    // Without the variable, the system has its own list of folders.
+    std::env::var_os("PATH")
+        .is_none_or(|path| std::env::split_paths(&path).any(|it| can_run(&it.join(program))))
+}
+
+/// Copies the command's standard error to ours, and keeps its end.
+async fn forward(errors: Option<ChildStderr>, tail: watch::Sender<Vec<u8>>) {
+    let Some(mut errors) = errors else { return };
+    loop {
+        let mut bytes = Vec::with_capacity(8 * 1024);
+        if !matches!(errors.read_buf(&mut bytes).await, Ok(1..)) {
+            return;
+        }
+        tail.send_modify(|tail| {
+            tail.extend_from_slice(&bytes);
+            tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
+        });
+        // A slow reader must not block the threads that renew the locks.
+        drop(tokio::task::spawn_blocking(move || io::stderr().write_all(&bytes)).await);
+    }
+}
+
+async fn terminate(child: &mut Child) {
+    let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
+    let Some(group) = group else { return };
+    // An error means that no process of the group is left.
+    for signal in [Signal::TERM, Signal::KILL] {
+        _ = kill_process_group(group, signal);
+        drop(timeout(TERMINATION_GRACE, child.wait()).await);
+    }
+}
+
+/// The reason of a failure ends with the last line of standard error.
+fn judge(status: ExitStatus, tail: &[u8]) -> Ending {
+    let mut why = match status.code() {
+        Some(0) => return Ending::Succeeded,
+        Some(code) => format!("exit code {code}"),
+        None => format!("signal {}", status.signal().unwrap_or_default()),
+    };
+    let tail = String::from_utf8_lossy(tail);
+    if let Some(line) = tail.lines().map(str::trim).rfind(|line| !line.is_empty()) {
+        why.extend([": ", line]);
+    }
+    if status.code() == Some(REJECTING_CODE) { Ending::Rejected(why) } else { Ending::Failed(why) }
+}

@@ -1,0 +1,213 @@
+//! The options of `thalweg work`, and its loop over jobs, their ends and signals.
+
+use std::ffi::OsString;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use thalweg_client::{ErrorCode, Job, Worker};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
+use tokio::task::{JoinError, JoinSet};
+use tokio_util::sync::CancellationToken;
+
+use super::process::{Ending, JobCommand, TERMINATION_GRACE};
+use crate::complete;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::runtime::runtime;
+use crate::signals::EndSignals;
+
+const TIME_LIMIT_MAX: Duration = Duration::from_hours(30 * 24);
+
+/// Options of `thalweg work`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "The command gets the record's value on standard input, and the variables THALWEG_KEY, \
+    THALWEG_KEY_BASE64, THALWEG_QUEUE, THALWEG_TOPIC, THALWEG_PARTITION, THALWEG_OFFSET, THALWEG_TIMESTAMP and \
+    THALWEG_ATTEMPT.\n\n\
+    Exit code 0 accepts the record, and 65 makes it a dead letter. After any other end it is tried again.\n\n\
+    Examples:\n  \
+    thalweg work mailers --jobs 8 -- ./send-mail\n  \
+    thalweg work hooks -- curl -fsS --data-binary @- http://localhost:8080/hook"
+)]
+pub(crate) struct WorkArgs {
+    /// The queue, which `thalweg queue create` has created
+    #[arg(add = ArgValueCandidates::new(complete::groups))]
+    group: String,
+
+    /// The most commands that run at a time
+    #[arg(short, long, value_name = "COUNT", default_value = "1", value_parser = clap::value_parser!(u16).range(1..=10_000), allow_negative_numbers = true)]
+    jobs: u16,
+
+    /// End after this number of jobs, whatever their results are
+    #[arg(short = 'n', long, value_name = "COUNT", value_parser = values::whole::<usize>, allow_negative_numbers = true)]
+    count: Option<usize>,
+
+    /// End when no command has run for this time, such as 30s
+    #[arg(long, value_name = "TIME", value_parser = positive_time)]
+    exit_when_idle: Option<Duration>,
+
+    /// Terminate a command after this time, which counts as a failed attempt
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = positive_time)]
+    time_limit: Duration,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    /// The program and its arguments; no shell interprets them
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+}
+
+fn positive_time(text: &str) -> Result<Duration, String> {
+    let time = values::duration_with_unit(text)?;
+    if time.is_zero() || time > TIME_LIMIT_MAX {
+        return Err("expected a time from 1ms to 30d".to_owned());
+    }
+    Ok(time)
+}
+
+/// The running jobs, and the results of the ended jobs.
+#[derive(Default)]
+struct Shift {
+    running: JoinSet<Report>,
+    /// Cancelled to terminate all commands.
+    abort: CancellationToken,
+    has_signal: bool,
+    accepted: u64,
+    released: u64,
+    rejected: u64,
+    /// Jobs whose results the queue has not taken.
+    lost: u64,
+    /// The first error that ends the worker.
+    failure: Option<Failure>,
+}
+
+/// The end of one job.
+struct Report {
+    /// The record and the attempt, for messages.
+    name: String,
+    ending: Ending,
+    /// The reason why the queue has not confirmed the result.
+    unconfirmed: Option<String>,
+}
+
+impl WorkArgs {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let command = JobCommand::new(&self.group, &self.command, self.time_limit)?;
+        let runtime = runtime()?;
+        let result = runtime.block_on(self.work(Arc::new(command), console));
+        // A process that a command has left behind may keep its pipes open.
+        runtime.shutdown_background();
+        result
+    }
+
+    async fn work(&self, command: Arc<JobCommand>, console: &Console) -> Result<(), Failure> {
+        let builder = self.connect.client()?.worker(&self.group).concurrency(self.jobs.into());
+        let builder = builder.jobs_max(self.count.unwrap_or(usize::MAX));
+        let mut worker = builder.renew_for(self.time_limit + TERMINATION_GRACE).build().await?;
+        let (mut signals, mut shift) = (EndSignals::watch()?, Shift::default());
+        if console.errors_are_terminal() {
+            console.note(&format!("working on queue {}; Ctrl-C ends", self.group));
+        }
+        while shift.failure.is_none() {
+            let idle_max = self.exit_when_idle.filter(|_| shift.running.is_empty());
+            tokio::select! {
+                biased;
+                _ = signals.next() => {
+                    shift.on_signal(console);
+                    break;
+                }
+                Some(report) = shift.running.join_next() => shift.count(report, console),
+                job = worker.next() => match job {
+                    Some(Ok(job)) => {
+                        shift.running.spawn(run_job(job, Arc::clone(&command), shift.abort.clone()));
+                    }
+                    Some(Err(error)) => shift.failure = Some(error.into()),
+                    None => break,
+                },
+                () = tokio::time::sleep(idle_max.unwrap_or_default()), if idle_max.is_some() => break,
+            }
+        }
+        shift.end(worker, signals, console).await
+    }
+}
+
+impl Shift {
+    /// Waits for the running commands. The second signal terminates them.
+    async fn end(
+        mut self,
+        worker: Worker,
+        mut signals: EndSignals,
+        console: &Console,
+    ) -> Result<(), Failure> {
+        let closing = tokio::spawn(worker.close());
+        while !self.running.is_empty() {
+            tokio::select! {
+                Some(report) = self.running.join_next() => self.count(report, console),
+                _ = signals.next() => self.on_signal(console),
+            }
+        }
+        let closed = closing.await.map_err(Failure::from_error)?;
+        let Self { accepted, released, rejected, lost, .. } = self;
+        let lost = if lost > 0 { format!(", {lost} lost or unconfirmed") } else { String::new() };
+        console.note(&format!("{accepted} accepted, {released} failed, {rejected} rejected{lost}"));
+        self.failure.map_or_else(|| Ok(closed?), Err)
+    }
+
+    fn on_signal(&mut self, console: &Console) {
+        if std::mem::replace(&mut self.has_signal, true) {
+            self.abort.cancel();
+        } else if !self.running.is_empty() {
+            let jobs = values::count(self.running.len(), "running job");
+            console.note(&format!("waiting for {jobs}; a second signal terminates all"));
+        }
+    }
+
+    fn count(&mut self, report: Result<Report, JoinError>, console: &Console) {
+        let Report { name, ending, unconfirmed } = match report {
+            Ok(report) => report,
+            Err(error) => return self.fail(Failure::from_error(error)),
+        };
+        let (counter, text) = match (ending, unconfirmed) {
+            (Ending::NotStarted(text), _) => return self.fail(Failure::failed(text)),
+            (Ending::LockLost, _) => {
+                (&mut self.lost, "has lost its lock, so its command was terminated".to_owned())
+            }
+            (_, Some(why)) => (&mut self.lost, format!("may run again: {why}")),
+            (Ending::Succeeded, None) => {
+                self.accepted += 1;
+                return;
+            }
+            (Ending::Failed(why), None) => (&mut self.released, format!("has failed: {why}")),
+            (Ending::Rejected(why), None) => (&mut self.rejected, format!("is rejected: {why}")),
+        };
+        *counter += 1;
+        console.note(&format!("{name} {text}"));
+    }
+
+    fn fail(&mut self, failure: Failure) {
+        self.failure.get_or_insert(failure);
+    }
+}
+
+async fn run_job(job: Job, command: Arc<JobCommand>, abort: CancellationToken) -> Report {
+    let record = job.record();
+    let (topic, partition, offset) = (&record.topic, record.partition, record.offset);
+    let name = format!("{topic}:{partition} offset {offset}, attempt {}", job.attempt());
+    let ending = command.run(&job, &abort).await;
+    let confirmation = match &ending {
+        Ending::Succeeded => job.accept(),
+        Ending::Failed(why) => job.release(why),
+        Ending::Rejected(why) => job.reject(why),
+        Ending::LockLost => job.release("the worker has lost the lock"),
+        Ending::NotStarted(_) => job.put_back(),
+    };
+    let unconfirmed = confirmation.await.err().map(|error| match error.code() {
+        Some(ErrorCode::LockLost) => "its lock was lost".to_owned(),
+        _ => error.to_string(),
+    });
+    Report { name, ending, unconfirmed }
+}
