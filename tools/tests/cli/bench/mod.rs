@@ -4,6 +4,7 @@
 
 mod curves;
 mod faults;
+mod queue;
 mod reports;
 mod usage;
 

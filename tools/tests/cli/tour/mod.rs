@@ -9,6 +9,7 @@ mod cluster;
 mod lost_majority;
 mod one_broker;
 mod page;
+mod queues;
 mod script;
 mod secure;
 mod tasks;

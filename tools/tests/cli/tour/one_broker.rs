@@ -43,6 +43,9 @@ pub fn check(shell: &mut Shell, commands: &[String]) {
         if command.starts_with("kcat") {
             assert_eq!(printed, "hello\n", "{command}");
         }
+        if command.starts_with("thalweg work") {
+            assert_eq!(printed, "mail to ann\n", "{command}");
+        }
         if command.contains("$api") {
             check_api_response(command, &printed);
         }
@@ -56,7 +59,7 @@ pub fn check(shell: &mut Shell, commands: &[String]) {
             assert!(printed.trim().lines().all(is_then), "{command} printed {printed}");
         }
     }
-    for checked in ["--until", "$api/topics/orders/find"] {
+    for checked in ["thalweg work", "--until", "$api/topics/orders/find"] {
         assert!(commands.iter().any(|command| command.contains(checked)), "no {checked}");
     }
 }

@@ -1,0 +1,142 @@
+//! The routes of queues: a job's life, bad input, and rights.
+
+use serde_json::{Value, json};
+use thalweg_harness::Broker;
+
+use super::{await_lag, broker, letters, run, started};
+use crate::access::Secured;
+use crate::web::http::{Http, Reply};
+
+fn post(http: &Http, route: &str) -> Reply {
+    http.send("POST", &format!("/v1/queues/{route}"), b"")
+}
+
+/// Receives one job, and returns it with its receipt.
+fn take(http: &Http) -> (Value, String) {
+    let job = post(http, "mail/receive?wait=50s").good().json();
+    let receipt = job["receipt"].as_str().unwrap().to_owned();
+    (job, receipt)
+}
+
+#[test]
+fn jobs_are_received_and_acknowledged() {
+    let (_folder, broker) = broker();
+    let http = Http::of(&broker);
+    let queue = json!({ "group": "mail", "topics": ["jobs"], "create_topics": true, "ordered": true, "attempts": 3 });
+    assert_eq!(http.json("POST", "/v1/queues", &queue).status, 201);
+    http.json("POST", "/v1/queues", &queue).failed(409, &["PATCH /v1/queues/mail"]);
+    let change =
+        json!({ "backoff": "1h", "configs": { "share.record.lock.duration.ms": 600_000 } });
+    let changed = http.json("PATCH", "/v1/queues/mail", &change).good().json();
+    assert_eq!((&changed["lock_ms"], &changed["ordered"]), (&json!(600_000), &json!(true)));
+    assert_eq!(post(&http, "mail/receive").status, 204);
+    assert_eq!(post(&http, "mail/receive?wait=50ms").status, 204);
+
+    let publish = |query: &str, body: &str| {
+        http.post(&format!("/v1/topics/jobs/records?{query}"), "text/plain", body).good()
+    };
+    publish("key=late&delay=1h", "late");
+    // The request has to wait for this record.
+    publish("key=a&delay=300ms", "a1");
+    publish("key=a", "a2");
+    let (job, first) = take(&http);
+    assert_eq!(
+        (&job["key"], &job["value"], &job["attempt"]),
+        (&json!("a"), &json!("a1"), &json!(1))
+    );
+    assert!((1..=600_000).contains(&job["lock_ms"].as_u64().unwrap()), "{job}");
+    let renewed = post(&http, &format!("mail/renew?receipt={first}")).good().json();
+    assert!(renewed["lock_ms"].as_u64().unwrap() > 300_000, "{renewed}");
+    post(&http, &format!("mail/release?receipt={first}&delay=0")).good();
+    let (job, second) = take(&http);
+    assert_eq!((&job["value"], &job["attempt"]), (&json!("a1"), &json!(2)));
+
+    post(&http, &format!("mail/accept?receipt={first}")).failed(409, &["lock_lost"]);
+    let both = post(&http, &format!("mail/accept?receipt={first}&receipt={second}"));
+    let both = both.failed(409, &["1 of 2 receipts failed"]).json();
+    assert_eq!((&both["records"], &both["failed"][0]["receipt"]), (&json!(1), &json!(first)));
+    let repeated = post(&http, &format!("mail/accept?receipt={second}")).good();
+    assert_eq!(repeated.json(), json!({ "records": 1 }));
+    post(&http, &format!("mail/reject?receipt={}&reason=no+address", take(&http).1)).good();
+    assert_eq!(letters(&broker, 1), ["a2 rejected: no address"]);
+    await_lag(&broker, 1);
+}
+
+#[test]
+fn bad_requests_finish_no_record() {
+    let (_folder, broker) = started("--lock 1h", "a:1\nb:2\nc:3\n");
+    let http = Http::of(&broker);
+    let receipt = take(&http).1;
+    let with = |index: usize, part: &str| {
+        let mut parts: Vec<_> = receipt.split('~').collect();
+        parts[index] = part;
+        format!("mail/accept?receipt={}", parts.join("~"))
+    };
+    for (route, status, text) in [
+        ("mail/receive?count=0".to_owned(), 400, "1 to 500"),
+        ("mail/receive?count=501".to_owned(), 400, "1 to 500"),
+        ("mail/receive?wait=20".to_owned(), 400, "write 20s"),
+        ("mail/receive?wait=2min".to_owned(), 400, "at most 1min"),
+        ("other/receive".to_owned(), 404, "POST /v1/queues"),
+        ("mail/accept".to_owned(), 400, "receipt"),
+        (format!("mail/accept?receipt={receipt}&receipt=x"), 400, "malformed"),
+        (format!("mail/accept?receipt={receipt}&delay=1s"), 400, "unknown parameter"),
+        (format!("mail/release?receipt={receipt}&delay=soon"), 400, "`delay`"),
+        (format!("other/accept?receipt={receipt}"), 404, "unknown_group"),
+        (with(0, "other"), 404, "unknown_topic"),
+        (with(1, "7"), 404, "unknown_partition"),
+        (with(2, "9223372036854775807"), 409, "lock_lost"),
+        (with(2, "1"), 409, "lock_lost"),
+        (with(3, "2"), 409, "lock_lost"),
+        (with(5, "01234567-89ab-4def-8123-456789abcdef"), 409, "lock_lost"),
+    ] {
+        post(&http, &route).failed(status, &[text]);
+    }
+    http.post("/v1/topics/jobs/records?delay=soon", "text/plain", "a").failed(400, &["delay"]);
+    for (body, status, text) in [
+        (json!({ "group": "q" }), 400, "at least one topic"),
+        (json!({ "group": "q", "topics": ["jobs"], "order": true }), 400, "unknown field `order`"),
+        (json!({ "group": "q", "topics": ["typo"] }), 404, "create_topics creates it"),
+        (json!({ "group": "q/1", "topics": ["jobs"] }), 400, "another dead_letter_topic"),
+    ] {
+        http.json("POST", "/v1/queues", &body).failed(status, &[text]);
+    }
+    assert_eq!(post(&http, "mail/receive?count=500").good().json_lines().len(), 2);
+    await_lag(&broker, 3);
+}
+
+#[test]
+fn read_only_api_hands_out_no_jobs() {
+    let folder = tempfile::tempdir().unwrap();
+    let broker = Broker::start_set(&folder.path().join("data"), &["http_api=read"], &[]);
+    run(&broker, "queue create mail --topic jobs --create-topics").good();
+    for route in ["receive", "accept", "release", "reject", "renew"] {
+        post(&Http::of(&broker), &format!("mail/{route}")).failed(403, &["read_only"]);
+    }
+}
+
+#[test]
+fn worker_needs_to_read_the_group_and_the_topic() {
+    let secured = Secured::start();
+    secured.run("queue create mail --topic jobs --create-topics --lock 1h").good();
+    secured.run("produce jobs").good();
+    secured.run("produce jobs").good();
+    secured.add("worker", "--read jobs --group mail");
+    secured.add("reader", "--read jobs");
+    let as_user = |user: &str| {
+        let password = std::fs::read_to_string(secured.path(&format!("{user}.password"))).unwrap();
+        Http::secured(&secured).basic(user, password.trim())
+    };
+    let (worker, reader) = (as_user("worker"), as_user("reader"));
+    post(&Http::secured(&secured), "mail/receive").failed(401, &[]);
+    post(&reader, "mail/receive").failed(403, &["not_authorized"]);
+    let accept = format!("mail/accept?receipt={}", take(&worker).1);
+    post(&reader, &accept).failed(403, &["not_authorized"]);
+    post(&worker, &accept).good();
+    worker.json("PATCH", "/v1/queues/mail", &json!({ "attempts": 1 })).failed(403, &[]);
+
+    let work =
+        |user| format!("work mail -n 1 --user {user} --password-file {user}.password -- cat");
+    secured.run(&work("reader")).failed(1, &["mail"]);
+    assert_eq!(secured.run(&work("worker")).good().stdout, "hello");
+}
