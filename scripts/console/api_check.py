@@ -46,6 +46,7 @@ def main() -> int:
         document = f"{running.console()}/v1/openapi.json"
         command = [str(program), "--config-file", str(CONFIG), "run", document, *options]
         fill(running)
+        running.run("queue", "create", "mailers", "--topic", "orders")
         # Topics and groups are deleted last, so that the other routes meet some that exist.
         deletions = r"^DELETE /v1/\w+/[^/]+$"
         selections = [("--exclude-name-regex", deletions), ("--include-name-regex", deletions)]
