@@ -58,8 +58,9 @@ struct Slot {
     stage: Stage,
     /// The number of waiting fetches, and of those among them that acquire.
     fetches: (usize, usize),
-    /// Whether a fetch has got records in this step, so that the next fetch is likely.
-    was_served: bool,
+    /// Whether a fetch has named it or got its records since its last work began. The next fetch is then likely, so the share
+    /// partition opens and reads ahead. Otherwise it would starve while other partitions serve each fetch at once.
+    expects_fetch: bool,
     /// The acknowledgements by receipt that wait for the open, each with its index in its request.
     deferred: Vec<(RequestId, usize)>,
     used: Monotonic,
@@ -247,7 +248,7 @@ impl Queue {
             id: ShareId { at, leader_epoch, number: self.shares },
             stage: Stage::Closed(now),
             fetches: (0, 0),
-            was_served: false,
+            expects_fetch: false,
             deferred: Vec::new(),
             used: now,
             called: Monotonic::ZERO,

@@ -90,7 +90,7 @@ impl Member {
         vec![ShareTopic { topic_id: self.topic, partitions: vec![partition] }]
     }
 
-    async fn fetch(&mut self, max_records: i32, batches: &[Batch<'_>]) -> ShareFetchResponse {
+    fn fetch_request(&mut self, max_records: i32, batches: &[Batch<'_>]) -> ShareFetchRequest {
         let request = ShareFetchRequest {
             group_id: Some(self.group.to_owned()),
             member_id: Some(self.id.to_owned()),
@@ -101,6 +101,11 @@ impl Member {
             ..Default::default()
         };
         self.epoch += 1;
+        request
+    }
+
+    async fn fetch(&mut self, max_records: i32, batches: &[Batch<'_>]) -> ShareFetchResponse {
+        let request = self.fetch_request(max_records, batches);
         self.client.call(2, &request).await
     }
 
@@ -194,6 +199,50 @@ async fn heartbeat_creates_a_group_with_its_settings() {
     assert_eq!((setting.value.as_deref(), setting.config_source), (Some("by_duration:P36500D"), 8));
     assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
     assert_eq!(member.acquire(10, &[]).await, [(0, 3, 1)]);
+}
+
+/// The backlog of one topic can serve each fetch at once. The other topic must be opened and scanned all the same.
+#[tokio::test]
+async fn backlog_does_not_starve_another_partition() {
+    const BACKLOG: usize = 1_500;
+    let fixture = start().await;
+    create(&fixture.client(), "busy", 1, &[]).await;
+    let mut member = Member::new(&fixture, "both", "1").await;
+    member.client.produce(9, "busy", batch(&["x"; BACKLOG])).await;
+    let queue = NewQueue::new("both").topic("t").topic("busy");
+    within(fixture.client().admin().create_queue(queue)).await.unwrap();
+    let quiet = member.topic;
+    member.topic = member.client.topic(12, "busy").await.topic_id;
+    assert_eq!(member.acquire(1, &[]).await, [(0, 0, 1)]);
+
+    member.topic = quiet;
+    let (mut of_busy, mut of_quiet) = (1, 0);
+    while of_quiet < 5 {
+        let response = member.fetch(1, &[]).await;
+        let mut topics = response.responses.iter();
+        let served = topics.find(|it| !it.partitions[0].acquired_records.is_empty()).unwrap();
+        if served.topic_id == quiet {
+            of_quiet += 1;
+            if of_quiet == 4 {
+                member.client.produce(9, "t", batch(&["later"])).await;
+            }
+        } else {
+            of_busy += 1;
+            assert!(of_busy < BACKLOG, "only {of_quiet} records of the other topic have come");
+        }
+    }
+}
+
+#[tokio::test]
+async fn fetch_of_zero_bytes_acquires_nothing() {
+    let fixture = start().await;
+    let mut member = Member::new(&fixture, "q", "1").await;
+    assert_eq!(member.acquire(1, &[]).await, [(0, 0, 1)]);
+    let request = member.fetch_request(1, &[]);
+    let request = ShareFetchRequest { max_bytes: 0, max_wait_ms: 200, ..request };
+    let response = member.client.call(2, &request).await;
+    assert_eq!(response.responses[0].partitions[0].acquired_records, []);
+    assert_eq!(member.acquire(1, &[]).await, [(1, 1, 1)]);
 }
 
 #[tokio::test]

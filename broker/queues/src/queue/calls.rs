@@ -43,7 +43,8 @@ impl Queue {
         }
         let needs_call = |slot: &Slot| match &slot.stage {
             Stage::Closed(reopens) => {
-                *reopens <= now && (slot.fetches.0 > 0 || !slot.deferred.is_empty())
+                *reopens <= now
+                    && (slot.expects_fetch || slot.fetches.0 > 0 || !slot.deferred.is_empty())
             }
             Stage::Open(share) => share.needs_call(slot.fetches.0 > 0, now),
             Stage::Opening | Stage::Locating(..) => false,
@@ -58,7 +59,7 @@ impl Queue {
         for slot in slots {
             let is_wanted = slot.fetches.0 > 0;
             let step = if matches!(slot.stage, Stage::Closed(_)) && needs_call(slot) {
-                slot.stage = Stage::Opening;
+                (slot.stage, slot.expects_fetch) = (Stage::Opening, false);
                 Some(ShareStep::Open { leader_epoch: slot.id.leader_epoch })
             } else {
                 slot.share().and_then(|share| share.begin_step(is_wanted, context))

@@ -32,6 +32,7 @@ impl Queue {
                     .for_each(|it| it.fail_partition(at, error.clone()));
             } else if let Some(slot) = self.slots.get_mut(&at) {
                 slot.fetches = (slot.fetches.0 + 1, slot.fetches.1 + acquires);
+                slot.expects_fetch = true;
                 has_locks |= slot
                     .share()
                     .zip(member.as_ref())
@@ -130,7 +131,7 @@ impl Queue {
             };
             *parts += usize::from(is_served && acquires);
             response.is_ready |= is_served && !acquires;
-            slot.was_served |= is_served;
+            slot.expects_fetch |= is_served;
             if !is_served && had_all_room {
                 offering.remove(at);
             }
@@ -153,9 +154,12 @@ impl Queue {
         partitions.rotate_left(first);
         for at in partitions {
             let Some(slot) = self.slots.get_mut(&at) else { continue };
-            let scans = std::mem::take(&mut slot.was_served) || slot.fetches.0 > 0;
-            let demand = Demand { scans, loads: slot.fetches.1 > 0 };
-            let Some(share) = slot.share() else { continue };
+            let Stage::Open(share) = &mut slot.stage else { continue };
+            let expects_fetch = std::mem::take(&mut slot.expects_fetch);
+            let demand = Demand {
+                scans: expects_fetch || slot.fetches.0 > 0,
+                loads: expects_fetch || slot.fetches.1 > 0,
+            };
             share.begin_work(demand, may_rescan, context, &mut self.effects);
             may_rescan &= !share.is_rescanning();
             if let Some(error) = share.read_error().cloned() {

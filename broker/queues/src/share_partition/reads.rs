@@ -24,9 +24,9 @@ const LETTERS_BYTES_MAX: usize = 512 * 1024;
 /// The fetches that want records from a share partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Demand {
-    /// Whether a fetch waits, or has just got records.
+    /// Whether a fetch waits, or is expected.
     pub(crate) scans: bool,
-    /// Whether a waiting fetch acquires.
+    /// Whether a waiting fetch acquires, or a fetch is expected.
     pub(crate) loads: bool,
 }
 

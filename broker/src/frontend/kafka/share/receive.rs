@@ -194,7 +194,10 @@ impl Asked {
             let partitions = context.share_sessions.advance(key, self.epoch, &added, &forgotten);
             let partitions =
                 partitions.map_err(|code| (code, "the share session must be opened again"))?;
-            fetch = fetch.map(|fetch| Fetch { partitions, ..fetch });
+            // As in Kafka, a fetch without room for any bytes waits, and gets no records.
+            if let Some(fetch) = fetch.as_mut().filter(|fetch| fetch.bytes_max > 0) {
+                fetch.partitions = partitions;
+            }
         }
         let closes = self.epoch == CLOSES;
         let fetch = fetch.filter(|_| !closes);
