@@ -2,9 +2,9 @@
 # Runs librdkafka's own tests against three brokers of ours.
 #
 #   scripts/kafka/suite.sh                     all tests that need a broker
-#   TESTS='0030 0081' scripts/kafka/suite.sh   these alone
-#   scripts/kafka/suite.sh --quick             ten short ones, as in CI; needs a C compiler only
-#   scripts/kafka/suite.sh --build-quick       only builds these ten
+#   TESTS='0030 0081' scripts/kafka/suite.sh   these alone; 0172/reject chooses the subtests of 0172 with that word
+#   scripts/kafka/suite.sh --quick             eleven short ones, as in CI; needs a C compiler only
+#   scripts/kafka/suite.sh --build-quick       only builds these eleven
 #   TEST_CONSUMER_GROUP_PROTOCOL=consumer scripts/kafka/suite.sh    with the consumer groups of KIP-848
 #
 # scripts/kafka/suite/expected.txt lists the tests that fail, each with its reason. Any other failure fails the run (exit 1),
@@ -17,16 +17,19 @@ source scripts/kafka/suite/brokers.sh
 source scripts/kafka/suite/tests.sh
 
 if [[ ${1:-} = --quick || ${1:-} = --build-quick ]]; then
-    TESTS='0001 0003 0005 0008 0012 0013 0022 0031 0034 0130'
+    TESTS='0001 0003 0005 0008 0012 0013 0022 0031 0034 0130 0172/release_redelivery'
     build_tests $TESTS
     [ "$1" = --quick ] || exit 0
 else
     build_all_tests
 fi
 export LD_LIBRARY_PATH=$librdkafka/src:$librdkafka/src-cpp
-[ -n "${THALWEG:-}" ] || cargo build --quiet --package thalweg
+# 0174 writes 10,000 records one after the other within two minutes, which takes an optimised broker.
+profile=dev
+[[ $(tests_of default) != *0174* ]] || profile=release
+[ -n "${THALWEG:-}" ] || cargo build --quiet --profile $profile --package thalweg
 # Some tests call Kafka's scripts; ours stand in for them.
-thalweg=$(realpath "${THALWEG:-target/debug/thalweg}")
+thalweg=$(realpath "${THALWEG:-target/${profile/dev/debug}/thalweg}")
 export THALWEG=$thalweg KAFKA_PATH=$PWD/scripts/kafka/suite
 
 results=$PWD/target/kafka-suite

@@ -4,11 +4,11 @@
 tests_of_rights='^(0109|0115|0119)'
 
 # entries_of <scenario>: the tests of the suite that need a broker, as "NUMBER_NAME, FLAGS…". The other ones test the client
-# alone or against a broker of its own, 0097 needs TLS, and those of share groups need Kafka 4.2. 0139 and 0150 use only
-# librdkafka's mock brokers, too, but lack the flag that says so.
+# alone or against a broker of its own, and 0097 needs TLS. 0139 and 0150 use only librdkafka's mock brokers, too, but lack
+# the flag that says so.
 entries_of() {
     sed -n '/^struct test tests/,/{NULL}/p' "$suite/test.c" | tr -d '\n' | sed 's/_TEST(/\n/g' |
-        grep '^[0-9]' | grep -vE '^(0097|0139|0150)|TEST_F_(LOCAL|MANUAL)|TEST_BRKVER\(4, 2' |
+        grep '^[0-9]' | grep -vE '^(0097|0139|0150)|TEST_F_(LOCAL|MANUAL)' |
         case $1 in
             default) grep -v 'scenario = "noautocreate"' | grep -vE "$tests_of_rights" ;;
             rights) grep -E "$tests_of_rights" ;;
@@ -16,10 +16,12 @@ entries_of() {
         esac
 }
 
-# tests_of <scenario>: the numbers of these tests, those in TESTS if it is set. The longest one comes first.
+# tests_of <scenario>: the numbers of these tests, or their entries in TESTS if it is set. The longest test comes first.
 tests_of() {
     entries_of "$1" | cut -c 1-4 | sort -u | while read -r number; do
-        if [[ " ${TESTS:-$number} " == *" $number "* ]]; then echo "$number"; fi
+        for test in ${TESTS:-$number}; do
+            if [ "${test%%/*}" = "$number" ]; then echo "$test"; fi
+        done
     done | awk '$1 == "0113" { print; next } { others = others $1 "\n" } END { printf "%s", others }'
 }
 
@@ -39,14 +41,14 @@ build_all_tests() {
         "TESTSRCS_CXX=$(printf '%s\n' "${sources[@]}" | grep '\.cpp$' | tr '\n' ' ')"
 }
 
-# build_tests <number>...: those in C alone, without optimisation, which takes a quarter of the time.
+# build_tests <test>...: those in C alone, without optimisation, which takes a quarter of the time.
 build_tests() {
-    local folder=$librdkafka-quick number sources=()
+    local folder=$librdkafka-quick test sources=()
     suite=$folder/tests runner=$folder/tests/quick-runner
     [ ! -e "$runner" ] || return 0
     # `configure` asks for a C++ compiler, which is not used.
     CXX=${CXX:-cc} build_librdkafka "$folder" --disable-optimization --disable-zlib --disable-zstd
-    for number; do sources+=("$suite/$number"-*.c); done
+    for test; do sources+=("$suite/${test%%/*}"-*.c); done
     logged "$suite/build.txt" cc -g0 -w "-I$folder/src" -o "$runner" "${sources[@]}" \
         "$suite"/{test,rusage,sockem,sockem_ctrl}.c "$folder/src/librdkafka.a" -rdynamic -lm -ldl -lpthread -lrt
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Runs the transaction tests of franz-go's package kgo against three brokers of ours. Needs Go.
+# Runs franz-go's tests of transactions and share groups, from its package kgo, against three brokers of ours. Needs Go.
 #
-#   scripts/kafka/suite/franz-go.sh                            a chain of read-transform-write loops, with six kinds of groups
+#   scripts/kafka/suite/franz-go.sh                            chains of read-transform-write loops, and shorter tests
 #   KGO_TEST_RECORDS=50000 scripts/kafka/suite/franz-go.sh     with fewer records than the tests' 500,000
 #   TESTS='TestTxnEtl/range$' scripts/kafka/suite/franz-go.sh  other tests, as a pattern for `go test -run`
 #
@@ -27,7 +27,7 @@ trap 'exit 130' INT TERM
 # The tests create their topics, and delete them at the end.
 start_brokers noautocreate
 status=0
-KGO_SEEDS=${BROKERS:?} KGO_TEST_RF=3 "$results/tests" -test.v -test.timeout 30m -test.run "${TESTS:-^TestTxn}" \
+KGO_SEEDS=${BROKERS:?} KGO_TEST_RF=3 "$results/tests" -test.v -test.timeout 30m -test.run "${TESTS:-^Test(Txn|ShareGroup|ConsumeRegexShare)}" \
     >"$results/output.txt" 2>&1 || status=$?
 
 grep -E '^ *--- (PASS|FAIL|SKIP)|^panic: ' "$results/output.txt" || true

@@ -12,19 +12,20 @@ expected_subtests() {
     sed -n "s:^$1/\(.*\) | .*:\1:p" <(listed)
 }
 
-# run_tests <scenario> <number>...: JOBS at a time. Subtests that are expected to fail run apart, so that they hide no other
+# run_tests <scenario> <test>...: JOBS at a time. Subtests that are expected to fail run apart, so that they hide no other
 # result. Some tests measure times: what fails beside others runs again, without them.
 run_tests() {
-    local scenario=$1 number subtest file
+    local scenario=$1 test subtest file
     shift
-    for number; do
-        run_job "$scenario" "$number"
-        while read -r subtest; do run_job "$scenario" "$number" "$subtest"; done < <(expected_subtests "$number")
+    for test; do
+        run_job "$scenario" "$test"
+        [[ $test != */* ]] || continue
+        while read -r subtest; do run_job "$scenario" "$test/$subtest"; done < <(expected_subtests "$test")
     done
     wait_for_jobs 0
     for file in $(grep -l '^failed' "$results/$scenario"/*/result.txt); do
-        IFS='|' read -r _ number _ <"$file"
-        is_expected "$number" || run_test "$scenario" "$number"
+        IFS='|' read -r _ test _ <"$file"
+        is_expected "$test" || run_test "$scenario" "$test"
     done
 }
 
@@ -43,21 +44,22 @@ wait_for_jobs() {
     while [ "$(jobs -rp | wc -l)" -gt $((${#broker_pids[@]} + $1)) ]; do wait -n || true; done
 }
 
-# run_test <scenario> <number> [<subtest>]: without a subtest, all that should pass. Leaves a line in result.txt.
+# run_test <scenario> <number>[/<subtest>]: without a subtest, all that should pass. Leaves a line in result.txt.
 run_test() {
-    local name=$2${3:+/$3} started=$SECONDS folder result reason status
+    local name=$2 started=$SECONDS number subtest folder result reason status
+    IFS=/ read -r number subtest <<<"$name"
     folder=$results/$1/${name//[\/ ]/-}
     mkdir -p "$folder"
     ln -sfn "$KAFKA_PATH/java" "$folder/java"
     (
         cd "$folder"
         export JAVA_SOURCES=$suite/java
-        export RDKAFKA_TEST_CONF=$results/$1.conf TEST_SCENARIO=${1/rights/default} TEST_KAFKA_VERSION=4.1.0 TESTS=$2
-        export ${3:+"SUBTESTS=$3"} "SUBTESTS_SKIP=$([ -n "${3:-}" ] || expected_subtests "$2" | paste -sd ,)"
+        export RDKAFKA_TEST_CONF=$results/$1.conf TEST_SCENARIO=${1/rights/default} TEST_KAFKA_VERSION=4.2.0 TESTS=$number
+        export ${subtest:+"SUBTESTS=$subtest"} "SUBTESTS_SKIP=$([ -n "$subtest" ] || expected_subtests "$number" | paste -sd ,)"
         timeout 900 "$runner" -L -p1 >output.txt 2>&1
     ) 2>/dev/null && result=passed || result=failed status=$?
     # The runner ends with a table: name, state, time, reason.
-    sed 's/\x1b\[[0-9;]*m//g' "$folder/output.txt" | grep -a "^| $2_" | grep -av 'negative test flags' >"$folder/table.txt" || true
+    sed 's/\x1b\[[0-9;]*m//g' "$folder/output.txt" | grep -a "^| ${number}_" | grep -av 'negative test flags' >"$folder/table.txt" || true
     grep -q 'FAILED\|RUNNING' "$folder/table.txt" && result=failed
     [ $result = failed ] || grep -q PASSED "$folder/table.txt" || result=skipped
     reason=$(grep -m1 'FAILED\|SKIPPED' "$folder/table.txt" | cut -d '|' -f 5- | cut -c 1-300) || reason=" exit status ${status:-0}"
