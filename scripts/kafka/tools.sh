@@ -118,6 +118,38 @@ expect 0 'total of 3 messages' consume console 3 --group readers --from-beginnin
 expect 0 'was successful' groups --delete --group readers
 expect 0 'no group "readers"' groups --describe --group readers
 
+# A share group: its settings, its members and its start offset.
+shares() { kafka org.apache.kafka.tools.consumer.group.ShareGroupCommand --bootstrap-server "$address" "$@"; }
+share_consumer=(org.apache.kafka.tools.consumer.ConsoleShareConsumer --bootstrap-server "$address" --topic console --group workers)
+# share <records> <options>
+share() { kafka "${share_consumer[@]}" --max-messages "$1" --timeout-ms 20000 "${@:2}"; }
+of_workers=(--entity-type groups --entity-name workers)
+expect 0 'Completed updating config' configs --alter "${of_workers[@]}" --add-config share.auto.offset.reset=earliest,share.ordering=key
+expect 0 'share.ordering=key.*DYNAMIC_GROUP_CONFIG' configs --describe "${of_workers[@]}"
+expect 0 'share.auto.offset.reset=earliest' configs --describe --entity-type groups
+expect 0 'Completed updating config' configs --alter "${of_workers[@]}" --delete-config share.ordering
+expect 0 'share.ordering=none.*DEFAULT_CONFIG' configs --describe --all "${of_workers[@]}"
+expect 1 'InvalidConfigurationException.*share.record.lock.duration.ms' configs --alter "${of_workers[@]}" --add-config share.record.lock.duration.ms=5
+expect 0 '^from the console' share 3 --release
+expect 0 'Delivery:2\s+third' share 3 --formatter-property print.delivery=true
+expect 0 '^workers$' shares --list
+expect 0 'workers +Empty' shares --list --state
+expect 0 'workers +Share +share' kafka org.apache.kafka.tools.GroupsCommand --bootstrap-server "$address" --list
+expect 0 'workers +console +0 +3 +0' shares --describe --group workers
+expect 0 'workers +console +0 +0' shares --reset-offsets --group workers --topic console --to-earliest --execute
+expect 0 'workers +console +0 +0 +3' shares --describe --group workers
+
+start_tool "${share_consumer[@]}"
+await '^third' cat "$work/tool.txt"
+expect 0 'workers .* console-share-consumer .*console:0' shares --describe --group workers --members
+expect 0 'workers .* Stable +1' shares --describe --group workers --state
+expect 1 'is not empty' shares --reset-offsets --group workers --topic console --to-earliest --execute
+expect 0 'not EMPTY' shares --delete --group workers
+stop_tool
+expect 0 'console +Successful' shares --delete-offsets --group workers --topic console
+expect 0 'was successful' shares --delete --group workers
+expect 0 'no group "workers"' shares --describe --group workers
+
 # Transactions: one that is committed, and one that stays open until an operator ends it.
 transactions() { kafka org.apache.kafka.tools.TransactionsCommand --bootstrap-server "$address" "$@"; }
 of_ledger=(--topic ledger --partition 0)
