@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once queue-kills
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -92,8 +92,8 @@ upgrade-test: ## brokers of each earlier release and of this build in one cluste
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)
 sim-cluster: export CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS = true
 sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
-sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1 and TRANSACTIONS=1 add those
-	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories$(if $(MOVES),_with_moves)$(if $(TRANSACTIONS),_with_transactions)
+sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1, TRANSACTIONS=1 and QUEUES=1 add those
+	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories$(if $(MOVES),_with_moves)$(if $(TRANSACTIONS),_with_transactions)$(if $(QUEUES),_with_queues)
 
 sim-seed: ## find a simulated history that reveals a planted defect: make sim-seed DEFECT=KeepSessions
 	DEFECT=$(or $(DEFECT),all) $(TEST) --test sim -- --include-ignored --nocapture defects::seeded
@@ -207,7 +207,7 @@ kafka-tools: ## Kafka's own command-line tools against a broker of ours; needs J
 kafka-suite: ## librdkafka's own tests against brokers of ours; needs a C++ compiler: make kafka-suite TESTS='0030 0081'
 	@TESTS="$(TESTS)" scripts/kafka/suite.sh
 
-franz-go: ## franz-go's own tests of transactions against three brokers of ours; needs Go
+franz-go: ## franz-go's own tests of transactions and share groups against three brokers of ours; needs Go
 	@scripts/kafka/suite/franz-go.sh
 
 mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
@@ -219,3 +219,6 @@ schema-registry: ## Avro, Protobuf and JSON Schema records with a real registry;
 
 exactly-once: ## Streams, Connect, Flink and our example copy records through kills; needs Java and Maven: make exactly-once KILLS=3
 	@KILLS=$(KILLS) scripts/kafka/exactly-once.sh
+
+queue-kills: ## Java, librdkafka, franz-go, our worker and curl share an ordered queue through kills; needs Java, Maven and Go: make queue-kills KILLS=3
+	@KILLS=$(KILLS) scripts/kafka/queue.sh
