@@ -216,6 +216,8 @@ impl Groups {
         context: &GroupContext<'_>,
     ) -> bool {
         let (start, leader_epoch, basis) = (save.start, save.end_epoch, self.basis(name, at));
+        let before = self.groups.get(name).and_then(|group| group.progress(at));
+        let has_finished_records = before.is_some_and(|it| finished(save.progress) > finished(it));
         if basis != Some(Basis::Save { id: save.id }) {
             let mut follows = basis == Some(save.follows);
             if planted(Defect::StoreAnySave) {
@@ -234,6 +236,9 @@ impl Groups {
             let (metadata, commit_time) = (String::new(), context.wall);
             let offset = CommittedOffset { offset: start, leader_epoch, metadata, commit_time };
             self.write_offset(name, at, offset, context);
+        } else if has_finished_records && let Some(group) = self.groups.get_mut(name) {
+            // One slow record keeps the start offset. Alerts must not take that for a queue that stands still.
+            group.figures.committed(1, context.now);
         }
         true
     }
@@ -266,6 +271,14 @@ impl Groups {
         let topics = group.offsets.keys().map(|at| at.topic).chain(group.topics.keys().copied());
         topics.collect::<BTreeSet<_>>().into_iter().collect()
     }
+}
+
+/// The number of offsets below the scanned end that need no more work.
+fn finished(progress: QueueProgress) -> i64 {
+    let QueueProgress { end, available, locked, delayed, waiting, dead, .. } = progress;
+    [available, locked, delayed, waiting, dead]
+        .into_iter()
+        .fold(end.get(), i64::saturating_sub_unsigned)
 }
 
 impl Group {
