@@ -18,7 +18,7 @@ from cluster import cluster
 from provider import log_in_at_a_provider
 from records import RECORD_TASKS
 from scene import Scene, expect, fill
-from tasks import FIVE_TASKS, find_the_group_that_missed_records
+from tasks import FIVE_TASKS, find_the_group_that_missed_records, follow_a_queue_to_its_dead_letters
 
 Step = Callable[[Scene], None]
 
@@ -35,6 +35,7 @@ WITHOUT_LOGIN: list[Step] = [
     *RECORD_TASKS,
     *FIVE_TASKS,
     find_the_group_that_missed_records,
+    follow_a_queue_to_its_dead_letters,
     checks.live_tail_shows_new_records,
     checks.live_tail_continues_after_a_restart,
     checks.copy_keeps_its_partition_and_asks_about_a_schema,

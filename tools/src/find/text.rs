@@ -52,7 +52,11 @@ fn escaped(bytes: &[u8]) -> String {
 }
 
 fn position(position: &GroupPosition) -> String {
-    let verb = if position.passed { "has passed it" } else { "has not passed it" };
+    let verb = match position {
+        GroupPosition { passed: true, .. } => "has passed it",
+        GroupPosition { may_have_passed: true, .. } => "may have passed it",
+        _ => "has not passed it",
+    };
     let committed = position.committed.map_or_else(|| "nothing".to_owned(), |it| it.to_string());
     format!("{} {verb} (committed {committed})", printable(&position.group))
 }

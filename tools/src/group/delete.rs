@@ -3,7 +3,7 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::groups::{self, OffsetDeletion, TopicScope};
+use thalweg_operations::groups::{self, OffsetDeletion, QueueSettings, TopicScope};
 use thalweg_operations::values::count;
 
 use crate::complete;
@@ -43,13 +43,25 @@ pub(crate) struct DeleteOffsetsArgs {
 impl DeleteArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
+        let is_queue = groups::is_queue(&admin, &self.group).await?;
         if !self.yes {
             // Report a misspelt name before asking for confirmation.
             let offsets = admin.group_offsets(&self.group).await?.len();
-            let what = format!("group {} with its {}", self.group, count(offsets, "offset"));
+            let noun = if is_queue { "queue" } else { "group" };
+            let what = format!("{noun} {} with its {}", self.group, count(offsets, "offset"));
             confirm(console, &what, "group", &self.group)?;
         }
         let done = groups::delete(&admin, &self.group).await?;
+        if is_queue
+            && let Ok(settings) = QueueSettings::find(&admin, &self.group).await
+            && settings.changed().next().is_some()
+        {
+            console.note(if settings.dead_letter_topic().is_some() {
+                "note: the dead-letter topic stays, and the settings apply to a new queue of this name"
+            } else {
+                "note: the settings stay, and apply to a new queue of this name"
+            });
+        }
         if console.is_json() {
             return console.json(&done);
         }

@@ -9,13 +9,13 @@ use thalweg_client::{DescribedGroup, TimestampMs};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{
-    self, GroupDescription, Lag, Names, behind, committed, owns, subscribed,
+    self, GroupDescription, Inspected, Lag, Names, behind, committed, owns, subscribed,
 };
 use thalweg_operations::monitor::Diagnosed;
 use thalweg_operations::timestamp;
 use thalweg_operations::values::{self, grouped};
 
-use super::file;
+use super::{describe_queue, file};
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -25,7 +25,7 @@ use crate::table::Table;
 #[derive(Debug, Args)]
 #[command(
     after_help = "LAG is how many records are still to be read, BEHIND how old the next of them is by its \
-    timestamp.\n\n\
+    timestamp. A queue shows its unfinished records by their states, and its settings.\n\n\
     Examples:\n  \
     thalweg group describe alerts\n  \
     thalweg group describe alerts --export before.csv"
@@ -48,37 +48,43 @@ impl DescribeArgs {
         }
         let admin = self.connect.client()?.admin();
         for (place, name) in self.groups.iter().enumerate() {
-            let group = admin.describe_group(name).await?;
+            let inspected = groups::inspect(&admin, name).await?;
             if let Some(path) = &self.export {
-                file::export(path, &committed(&group), console)?;
+                file::export(path, &committed(&inspected.group), console)?;
                 if path == Path::new("-") {
                     continue;
                 }
             }
-            let diagnosed = groups::diagnose(&admin, &group).await;
+            if let Some(Err(reason)) = &inspected.settings {
+                console.note(&format!("note: {}", values::printable(reason)));
+            }
             if console.is_json() {
-                console.json(&GroupDescription::of(group, &diagnosed))?;
+                console.json(&GroupDescription::of(inspected))?;
                 continue;
             }
             if place > 0 {
                 console.line("")?;
             }
-            print(&group, &diagnosed, console)?;
+            if inspected.diagnosed.queue.is_some() {
+                describe_queue::print(&inspected, console)?;
+            } else {
+                print(&inspected, console)?;
+            }
+            print_verdict(&inspected, console)?;
         }
         Ok(())
     }
 }
 
 fn print(
-    group: &DescribedGroup,
-    diagnosed: &Diagnosed,
+    Inspected { group, diagnosed, .. }: &Inspected,
     console: &mut Console,
 ) -> Result<(), Failure> {
     console.heading(&format!(
         "group {}   {}   kind {}   assignor {}   epoch {}",
         group.group,
         groups::state(group.state),
-        groups::kind(group.kind),
+        groups::kind(group.kind, false),
         if group.assignor.is_empty() { "-" } else { &group.assignor },
         group.epoch,
     ))?;
@@ -94,6 +100,13 @@ fn print(
         console.line("")?;
     }
     console.table(&partitions(group, diagnosed, &names))?;
+    Ok(())
+}
+
+fn print_verdict(
+    Inspected { group, diagnosed, .. }: &Inspected,
+    console: &mut Console,
+) -> Result<(), Failure> {
     console.line(&format!("\n{}", Lag::of(group)))?;
     console.heading(&format!("{}.", diagnosed.diagnosis))?;
     if let Some(advice) = diagnosed.advice() {

@@ -7,6 +7,7 @@
 mod command;
 mod delete;
 mod describe;
+mod describe_queue;
 mod file;
 mod list;
 mod reset;

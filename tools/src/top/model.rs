@@ -77,9 +77,10 @@ impl Model {
             Route::Slowest => pages::followed(self.monitor.figures.groups.iter()),
             Route::Brokers => pages::brokers(&self.monitor.figures),
             Route::Moves => pages::moves(&self.monitor.figures),
-            Route::Group(name) => {
-                pages::followed(self.monitor.figures.groups.iter().filter(|it| it.group == *name))
-            }
+            Route::Group(name) => match self.monitor.figures.group(name) {
+                Some(group) if group.queue.is_some() => pages::queue(group),
+                group => pages::followed(group.into_iter()),
+            },
             Route::Topic(name) => {
                 let topic = self.monitor.figures.topic(name);
                 topic.map_or_else(|| pages::followed(std::iter::empty()), pages::partitions)
@@ -172,13 +173,19 @@ impl Model {
         let Some((name, cells)) = page.rows.into_iter().nth(selected) else { return };
         match self.route {
             Route::Topics => self.go(Route::Topic(name), 6),
-            Route::Groups => self.go(Route::Group(name), 4),
+            Route::Groups => self.open_group(name),
             Route::Slowest => {
                 let group = cells.into_iter().next().map(|cell| cell.text).unwrap_or_default();
-                self.go(Route::Group(group), 4);
+                self.open_group(group);
             }
             Route::Brokers | Route::Moves | Route::Topic(_) | Route::Group(_) => {}
         }
+    }
+
+    /// Sorts the partitions by the age of their lag.
+    fn open_group(&mut self, name: String) {
+        let is_queue = self.monitor.figures.group(&name).is_some_and(|it| it.queue.is_some());
+        self.go(Route::Group(name), if is_queue { 7 } else { 4 });
     }
 
     fn leave(&mut self) {

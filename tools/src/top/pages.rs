@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use thalweg_client::DescribedMove;
-use thalweg_operations::monitor::{Diagnosed, Figures, Followed, Group, Rate, Topic, short};
+use thalweg_operations::monitor::{
+    Diagnosed, Figures, Followed, Group, QueueRecords, Rate, Topic, short,
+};
 use thalweg_operations::values;
 
 /// The value by which a cell is sorted.
@@ -249,6 +251,35 @@ pub(super) fn members(group: &Group) -> Page {
         ];
         (it.member.clone(), cells)
     }));
+    if group.queue.is_some() {
+        // Workers own no partitions.
+        page.columns.truncate(5);
+        for (_, cells) in &mut page.rows {
+            cells.truncate(page.columns.len());
+        }
+    }
+    page
+}
+
+/// The unfinished records of a queue by their states, and the findings.
+fn note(partition: &Followed) -> String {
+    let records = partition.queue.map(|it| it.to_string()).unwrap_or_default();
+    let mut notes = vec![records, partition.findings.note()];
+    notes.retain(|note| !note.is_empty());
+    notes.join("; ")
+}
+
+/// The partitions of one queue, with a column for each state of its records.
+pub(super) fn queue(group: &Group) -> Page {
+    let states = QueueRecords::STATES.map(|state| (state, 7));
+    let mut page = page(&[&[("topic", 0), ("part", 5)][..], &states, &[("behind", 8)]].concat());
+    page.rows.extend(group.partitions.iter().map(|it| {
+        let counts = it.queue.map_or([None; 5], |records| records.counts().map(Some));
+        let mut cells = vec![text(&it.topic), number(it.partition)];
+        cells.extend(counts.map(|count| maybe(count, number)));
+        cells.push(maybe(it.lag_ms, behind));
+        (format!("{}/{}/{}", group.group, it.topic, it.partition), cells)
+    }));
     page
 }
 
@@ -274,7 +305,7 @@ pub(super) fn followed<'a>(groups: impl Iterator<Item = &'a Diagnosed>) -> Page 
                 maybe(it.lag_ms, behind),
                 maybe(it.lag_trend, rate(Rate::signed)),
                 text(it.owner.as_deref().unwrap_or("-")),
-                text(&it.findings.note()),
+                text(&note(it)),
             ];
             (format!("{}/{}/{}", group.group, it.topic, it.partition), cells)
         }));

@@ -8,7 +8,7 @@ use thalweg_client::{
     BrokerId, DescribedBroker, DescribedGroup, DescribedPartition, DescribedTopic, ErrorCode,
     GroupEpoch, GroupKind, GroupState, LeaderEpoch, MissingShard, Offset, PartitionIndex, TopicId,
 };
-use thalweg_operations::monitor::{RoundResult, Sample, unknown};
+use thalweg_operations::monitor::{Queues, RoundResult, Sample, unknown};
 use thalweg_operations::transactions::Holds;
 use thalweg_protocol::native::{ApiError, BalancerState, DescribeMovesResponse, DescribedMove};
 
@@ -52,6 +52,7 @@ fn sample(at: u64, topics: Vec<DescribedTopic>) -> Sample {
         topics,
         groups: Ok(Vec::new()),
         groups_unknown: Vec::new(),
+        queues: Queues::default(),
         holds: Holds::default(),
         moves: None,
     }

@@ -42,6 +42,10 @@ impl FullDisks {
         full
     }
 
+    pub(crate) fn brokers(&self) -> &[DescribedBroker] {
+        &self.brokers
+    }
+
     pub const fn is_empty(&self) -> bool {
         self.brokers.is_empty()
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, AdminError, DescribedGroup, ErrorCode, Offset, PartitionIndex};
+use thalweg_client::{Admin, AdminError, ErrorCode, GroupDetails, Offset, PartitionIndex};
 
 /// The most groups that one request describes, so that its response stays small.
 const DESCRIBED_MAX: usize = 100;
@@ -17,13 +17,25 @@ pub struct GroupPosition {
     pub committed: Option<i64>,
     /// Whether the committed offset is higher than the record's. A reset causes that too.
     pub passed: bool,
+    /// Present if the group is a queue that has looked beyond the record. Only its leader knows whether the record is finished.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_have_passed: bool,
+}
+
+/// A group in one partition.
+#[derive(Debug)]
+struct Reader {
+    group: String,
+    committed: Offset,
+    /// No record from this offset on has been passed. Only in a queue it lies beyond `committed`.
+    end: Offset,
 }
 
 /// The groups of one topic at one moment.
 #[derive(Debug, Default)]
 pub struct GroupOffsets {
     /// Sorted by the group's name.
-    committed: BTreeMap<PartitionIndex, Vec<(String, Offset)>>,
+    committed: BTreeMap<PartitionIndex, Vec<Reader>>,
     /// Why groups may be missing. Groups that the user may not describe are missing silently.
     pub error: Option<String>,
 }
@@ -43,23 +55,30 @@ impl GroupOffsets {
         self.error = listing.missing.first().map(|shard| shard.error.to_string());
         let names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
         for names in names.chunks(DESCRIBED_MAX) {
-            for group in admin.describe_groups(names).await? {
+            for group in admin.describe_groups_and_queues(names).await? {
                 self.add(&group, topic);
             }
         }
         Ok(())
     }
 
-    fn add(&mut self, group: &DescribedGroup, topic: &str) {
+    fn add(&mut self, GroupDetails { group, queue, .. }: &GroupDetails, topic: &str) {
         if let Some(error) = &group.error
             && !matches!(error.code, ErrorCode::UnknownGroup | ErrorCode::NotAuthorized)
         {
             self.error = Some(error.to_string());
         }
-        let topics = group.offsets.iter().filter(|it| it.name == topic);
-        for offset in topics.flat_map(|it| &it.partitions) {
-            let groups = self.committed.entry(offset.partition).or_default();
-            groups.push((group.group.clone(), offset.committed));
+        for topic in group.offsets.iter().filter(|it| it.name == topic) {
+            let figures = queue.iter().flatten().filter(|it| it.topic == topic.topic);
+            let ends: BTreeMap<_, _> = figures.map(|it| (it.partition, it.end)).collect();
+            for offset in &topic.partitions {
+                let committed = offset.committed;
+                // A queue has no figures for a partition whose leader does not answer.
+                let otherwise = if queue.is_some() { Offset::new(i64::MAX) } else { committed };
+                let end = ends.get(&offset.partition).copied().unwrap_or(otherwise);
+                let readers = self.committed.entry(offset.partition).or_default();
+                readers.push(Reader { group: group.group.clone(), committed, end });
+            }
         }
     }
 
@@ -70,10 +89,11 @@ impl GroupOffsets {
         partition: PartitionIndex,
         offset: Offset,
     ) -> Option<Vec<GroupPosition>> {
-        let position = |(group, committed): &(String, Offset)| GroupPosition {
+        let position = |Reader { group, committed, end }: &Reader| GroupPosition {
             group: group.clone(),
             committed: (*committed != Offset::NONE).then_some(committed.get()),
             passed: *committed > offset,
+            may_have_passed: (*committed..*end).contains(&offset),
         };
         match self.committed.get(&partition) {
             Some(groups) => Some(groups.iter().map(position).collect()),
@@ -89,7 +109,9 @@ mod tests {
     #[test]
     fn failed_lookup_does_not_mean_no_groups() {
         let [read, other] = [0, 1].map(PartitionIndex::new);
-        let committed = BTreeMap::from([(read, vec![("billing".to_owned(), Offset::ZERO)])]);
+        let reader =
+            Reader { group: "billing".to_owned(), committed: Offset::ZERO, end: Offset::ZERO };
+        let committed = BTreeMap::from([(read, vec![reader])]);
         let mut offsets = GroupOffsets { committed, error: None };
         assert_eq!(offsets.positions(other, Offset::ZERO), Some(Vec::new()));
         offsets.error = Some("no coordinator".to_owned());

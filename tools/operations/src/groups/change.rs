@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, CommitOffset, PartitionIndex};
+use thalweg_client::{Admin, CommitError, CommitOffset, ErrorCode, PartitionIndex};
 
 use super::offsets::{Offsets, committed};
 use super::scope::TopicScope;
@@ -19,13 +19,18 @@ pub struct GroupDone {
 }
 
 /// Commits exactly these offsets. The coordinator refuses all of them while the group has members. If it refuses only
-/// some offsets, it commits the others.
+/// some offsets, it commits the others. A queue is reset to these offsets.
 pub async fn commit(admin: &Admin, group: &str, offsets: &Offsets) -> Result<GroupDone, Failure> {
     let mut commits = Vec::new();
     for ((topic, partition), offset) in offsets {
         commits.push(CommitOffset::new(topic, *partition, *offset));
     }
-    admin.commit_group_offsets(group, commits).await?;
+    match admin.commit_group_offsets(group, commits.clone()).await {
+        Err(CommitError::Refused { code: ErrorCode::GroupKind, .. }) => {
+            admin.reset_queue(group, commits).await?
+        }
+        committed => committed?,
+    }
     Ok(GroupDone { group: group.to_owned(), done: "committed", offsets: offsets.len() })
 }
 

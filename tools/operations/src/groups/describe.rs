@@ -4,19 +4,71 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset};
+use thalweg_client::{
+    Admin, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset, ErrorCode, GroupDetails,
+};
+use tokio::time::timeout;
 
 use super::lag::Lag;
+use super::settings::{QueueSetting, QueueSettings};
 use super::show;
-use crate::monitor::{Diagnosed, Findings, Followed, Status};
+use crate::cluster::FullDisks;
+use crate::failure::Failure;
+use crate::monitor::{Diagnosed, Findings, Followed, QueueRecords, Queues, Status};
 use crate::transactions::Holds;
 
-/// The time for finding open transactions. A description is useful without them.
-pub(super) const HOLDS_MAX: Duration = Duration::from_secs(5);
+/// The time for finding open transactions and full disks. A description is useful without them.
+const CAUSES_MAX: Duration = Duration::from_secs(5);
 
-/// Diagnoses a group by its description, and by the transactions that are open in its partitions.
-pub async fn diagnose(admin: &Admin, group: &DescribedGroup) -> Diagnosed {
-    Diagnosed::once(group, &Holds::find(admin, std::slice::from_ref(group), HOLDS_MAX).await)
+/// A group with its diagnosis.
+#[derive(Debug)]
+pub struct Inspected {
+    pub group: DescribedGroup,
+    pub diagnosed: Diagnosed,
+    /// For a queue, its settings or the reason why they are not known.
+    pub settings: Option<Result<QueueSettings, String>>,
+}
+
+/// Describes and diagnoses a group of any kind.
+pub async fn inspect(admin: &Admin, name: &str) -> Result<Inspected, Failure> {
+    let (mut groups, mut queues) =
+        Queues::split(Vec::from_iter(describe_queue(admin, name).await?));
+    let (group, settings) = match groups.pop() {
+        Some(queue) => (queue, Some(QueueSettings::find(admin, name).await)),
+        None => (admin.describe_group(name).await?, None),
+    };
+    let holds = find_causes(admin, std::slice::from_ref(&group), &mut queues).await;
+    Ok(Inspected { diagnosed: Diagnosed::once(&group, &queues, &holds), group, settings })
+}
+
+/// False for a group of another kind, and for an unknown group.
+pub async fn is_queue(admin: &Admin, name: &str) -> Result<bool, Failure> {
+    Ok(describe_queue(admin, name).await?.is_some())
+}
+
+async fn describe_queue(admin: &Admin, name: &str) -> Result<Option<GroupDetails>, Failure> {
+    match admin.describe_queue(name).await {
+        Err(error)
+            if matches!(error.code(), Some(ErrorCode::GroupKind | ErrorCode::UnknownGroup)) =>
+        {
+            Ok(None)
+        }
+        described => Ok(Some(described?)),
+    }
+}
+
+/// Returns the open transactions that hold back these groups, and marks the queues that a full disk stops.
+pub(super) async fn find_causes(
+    admin: &Admin,
+    groups: &[DescribedGroup],
+    queues: &mut Queues,
+) -> Holds {
+    let disks = Box::pin(async {
+        if queues.have_lag() {
+            queues.find_full_disks(admin, FullDisks::find(admin).await.brokers()).await;
+        }
+    });
+    tokio::join!(Holds::find(admin, groups, CAUSES_MAX), timeout(CAUSES_MAX, disks)).0
 }
 
 /// A group with its members and its offsets.
@@ -28,6 +80,7 @@ pub struct GroupDescription {
     pub status: Status,
     /// The status as a sentence for people.
     pub diagnosis: String,
+    /// `consumer`, `classic` or `queue`.
     pub kind: &'static str,
     pub assignor: String,
     pub epoch: i32,
@@ -39,6 +92,10 @@ pub struct GroupDescription {
     pub lag_records: Option<i64>,
     /// The largest lag of any partition in milliseconds; null in the same case.
     pub lag_ms: Option<i64>,
+    /// The unfinished records of a queue, in the partitions whose lag is known; null for other groups.
+    pub queue: Option<QueueRecords>,
+    /// The settings of a queue; null for other groups, and if the user may not read them.
+    pub settings: Option<Vec<QueueSetting>>,
     pub members: Vec<GroupMember>,
     pub partitions: Vec<GroupPartition>,
 }
@@ -77,6 +134,8 @@ pub struct GroupPartition {
     pub log_end: Option<i64>,
     pub lag_records: Option<i64>,
     pub lag_ms: Option<i64>,
+    /// The unfinished records of a queue; null for other groups.
+    pub queue: Option<QueueRecords>,
     #[serde(flatten)]
     pub findings: Findings,
     /// The member's id.
@@ -87,7 +146,7 @@ pub struct GroupPartition {
 }
 
 impl GroupDescription {
-    pub fn of(group: DescribedGroup, diagnosed: &Diagnosed) -> Self {
+    pub fn of(Inspected { group, diagnosed, settings }: Inspected) -> Self {
         let lag = Lag::of(&group);
         let offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
         let partitions = offsets.zip(&diagnosed.partitions).map(shown_partition).collect();
@@ -95,13 +154,15 @@ impl GroupDescription {
             state: show::state(group.state),
             status: diagnosed.status,
             diagnosis: diagnosed.diagnosis.clone(),
-            kind: show::kind(group.kind),
+            kind: show::kind(group.kind, diagnosed.queue.is_some()),
             epoch: group.epoch.get(),
             rebalances: group.rebalances,
             stall_ms: group.stall_ms,
             commits_per_minute: group.commits_per_minute,
             lag_records: (lag.unknown == 0).then_some(lag.records),
             lag_ms: lag.ms,
+            queue: diagnosed.queue,
+            settings: settings.and_then(Result::ok).map(|settings| settings.0),
             members: group.members.into_iter().map(shown_member).collect(),
             partitions,
             group: group.group,
@@ -142,6 +203,7 @@ fn shown_partition((it, followed): (&DescribedOffset, &Followed)) -> GroupPartit
         log_end: known(it.high_watermark.get()),
         lag_records: known(it.lag_records),
         lag_ms: known(it.lag_ms),
+        queue: followed.queue,
         findings: followed.findings.clone(),
         owner: (!it.owner.is_empty()).then(|| it.owner.clone()),
         committed_at: known(it.commit_time.get()),

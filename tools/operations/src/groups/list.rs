@@ -5,13 +5,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, DescribedGroup, GroupState, ListedGroup};
 
-use super::describe::HOLDS_MAX;
+use super::describe::find_causes;
 use super::lag::Lag;
 use super::show;
 use crate::failure::Failure;
-use crate::monitor::{Diagnosed, Status};
+use crate::monitor::{Diagnosed, Queues, Status};
 use crate::results::Listing;
-use crate::transactions::Holds;
 
 /// The most groups that one request describes, so that its response stays small.
 const DESCRIBED_MAX: usize = 100;
@@ -22,7 +21,7 @@ pub struct GroupSummary {
     pub group: String,
     /// `empty`, `assigning`, `reconciling` or `stable`.
     pub state: &'static str,
-    /// `consumer` or `classic`.
+    /// `consumer`, `classic` or `queue`.
     pub kind: &'static str,
     pub members: u32,
     pub status: Option<Status>,
@@ -51,19 +50,21 @@ pub async fn list(
     statuses: &[Status],
     order: GroupOrder,
 ) -> Result<Listing<GroupSummary>, Failure> {
-    let listing = admin.list_groups(states).await?;
+    let (listing, queue_names) = admin.list_groups_and_queues(states).await?;
     let names: Vec<String> = listing.groups.iter().map(|it| it.group.clone()).collect();
-    let mut described = Vec::new();
+    let mut details = Vec::new();
     for names in names.chunks(DESCRIBED_MAX) {
-        described.extend(admin.describe_groups(names).await?);
+        details.extend(admin.describe_groups_and_queues(names).await?);
     }
-    let holds = Holds::find(admin, &described, HOLDS_MAX).await;
+    let (described, mut queues) = Queues::split(details);
+    let holds = find_causes(admin, &described, &mut queues).await;
     let mut groups = Vec::new();
     for (listed, group) in listing.groups.into_iter().zip(&described) {
-        let diagnosed = group.error.is_none().then(|| Diagnosed::once(group, &holds));
+        let diagnosed = group.error.is_none().then(|| Diagnosed::once(group, &queues, &holds));
         let status = diagnosed.as_ref().map(|it| it.status);
         if statuses.is_empty() || status.is_none_or(|status| statuses.contains(&status)) {
-            groups.push((diagnosed.map(|it| it.trouble()), summary(listed, group, status)));
+            let kind = show::kind(listed.kind, queue_names.contains(&listed.group));
+            groups.push((diagnosed.map(|it| it.trouble()), summary(listed, kind, group, status)));
         }
     }
     if order == GroupOrder::Trouble {
@@ -73,12 +74,17 @@ pub async fn list(
     Ok(Listing::new(groups, "groups", &listing.missing))
 }
 
-fn summary(listed: ListedGroup, group: &DescribedGroup, status: Option<Status>) -> GroupSummary {
+fn summary(
+    listed: ListedGroup,
+    kind: &'static str,
+    group: &DescribedGroup,
+    status: Option<Status>,
+) -> GroupSummary {
     let lag = group.error.is_none().then(|| Lag::of(group)).filter(|lag| lag.unknown == 0);
     GroupSummary {
         group: listed.group,
         state: show::state(listed.state),
-        kind: show::kind(listed.kind),
+        kind,
         members: listed.members,
         status,
         lag_records: lag.map(|lag| lag.records),

@@ -1,4 +1,4 @@
-//! Lists, describes and deletes consumer groups, and resets, commits and deletes their offsets.
+//! Lists, describes and deletes consumer groups and queues, and resets, commits and deletes their offsets.
 
 mod change;
 mod csv;
@@ -9,15 +9,19 @@ mod offsets;
 mod position;
 mod reset;
 mod scope;
+mod settings;
 mod show;
 
 pub use change::{GroupDone, OffsetDeletion, commit, delete};
 pub use csv::{parse_offsets, print_offsets};
-pub use describe::{GroupDescription, GroupMember, GroupPartition, TopicPartitions, diagnose};
+pub use describe::{
+    GroupDescription, GroupMember, GroupPartition, Inspected, TopicPartitions, inspect, is_queue,
+};
 pub use lag::{Lag, behind};
 pub use list::{GroupOrder, GroupSummary, list, parse_state, parse_status};
 pub use offsets::{Offsets, committed, offsets};
 pub use position::{moment, offset, shift};
 pub use reset::{ResetPartition, ResetPlan, ResetTarget, plan_reset};
 pub use scope::TopicScope;
+pub use settings::{QueueSetting, QueueSettings};
 pub use show::{Names, kind, listed, owns, state, subscribed};

@@ -11,6 +11,7 @@ use thalweg_client::{
 };
 
 use super::change::commit;
+use super::describe::is_queue;
 use super::offsets::{Offsets, committed, topics};
 use super::scope::TopicScope;
 use super::show;
@@ -22,6 +23,9 @@ use crate::wording::RESET_TOPIC;
 
 /// The number of partitions whose offsets are looked up at a time.
 const PLANNED_AT_ONCE: usize = 32;
+
+const QUEUE_WARNING: &str = "warning: this queue will deliver all records from the new offsets on, also those that it has \
+     finished, and forget their attempts; restoring the former offsets does not undo that";
 
 /// The new position of a group.
 #[derive(Clone, Debug)]
@@ -156,11 +160,12 @@ pub async fn plan_reset(
             printable(group)
         )
     });
+    let repetition = is_queue(admin, group).await?.then(|| QUEUE_WARNING.to_owned());
     let former = described.as_ref().map(committed).unwrap_or_default();
     let members = described.map(|it| it.members).unwrap_or_default();
     let result =
         ResetPlan { group: group.to_owned(), executed: false, partitions, members, former };
-    Ok(Warned { result, warnings: warnings.chain(creation).collect() })
+    Ok(Warned { result, warnings: warnings.chain(creation).chain(repetition).collect() })
 }
 
 /// The new position of each partition.

@@ -15,8 +15,10 @@ pub const fn state(state: GroupState) -> &'static str {
     }
 }
 
-pub const fn kind(kind: GroupKind) -> &'static str {
+/// The protocol calls a queue a consumer group, because released clients know no third kind.
+pub const fn kind(kind: GroupKind, is_queue: bool) -> &'static str {
     match kind {
+        _ if is_queue => "queue",
         GroupKind::Consumer => "consumer",
         GroupKind::Classic => "classic",
     }

@@ -8,17 +8,19 @@
 //! | a committed offset is beyond the high watermark | `BeyondEnd` |
 //! | the end of a partition is not known | `NoLeader` |
 //! | no record is unread, and no member reads arriving records | `CaughtUp` |
-//! | the group has no members | `NoMembers` |
+//! | the coordinator of a queue has a full disk | `FullDisk` |
+//! | the group has no members; a queue has ready records, and no worker | `NoMembers` |
 //! | records are unread, and partitions are changing their owners | `Rebalancing` |
 //! | a partition waits for a transaction that is not from the last seconds | `OpenTransaction` |
-//! | a partition has an owner and readable records, but its offset stands still | `StuckPartition` |
-//! | all unread records are from the last seconds | `KeepingUp` |
+//! | a partition has an owner and readable records, but its offset stands still; the members of a queue finish none of its ready records | `StuckPartition` |
+//! | no worker may get most of a queue's unfinished records | `UnwrittenLetters`, `HeldByKey` or `Retrying` |
+//! | all unread records are from the last seconds, or no record of a queue is ready | `KeepingUp` |
 //! | the lag shrinks | `CatchingUp` |
 //! | one partition has most of the lag, and far more writes than the others | `HotPartition` |
 //! | the trend of the lag is not known | `Behind` |
 //! | otherwise | `SlowConsumers` |
 //!
-//! Reads no clock and sends no request.
+//! The start offset of a queue says little, because a single slow record keeps it. Reads no clock and sends no request.
 
 use std::cmp::Reverse;
 use std::ops::Deref;
@@ -29,6 +31,7 @@ use thalweg_client::{DescribedGroup, GroupState};
 
 use super::group::{Followed, Group};
 use super::history::History;
+use super::queue::{QueueRecords, Queues};
 use super::rate::Rate;
 use super::status::{Severity, Status};
 use crate::transactions::Holds;
@@ -64,15 +67,16 @@ impl Deref for Diagnosed {
 impl Diagnosed {
     pub(super) fn of(figures: Group) -> Self {
         let (status, culprit) = decide(&figures);
-        let diagnosis = sentence(&figures, status, culprit);
+        let diagnosis =
+            queue_sentence(&figures, status).unwrap_or_else(|| sentence(&figures, status, culprit));
         let is_culprit = |it: &Followed| culprit.is_some_and(|culprit| std::ptr::eq(it, culprit));
         let culprit = figures.partitions.iter().position(is_culprit);
         Self { figures, status, diagnosis, culprit }
     }
 
     /// Diagnoses a single description, which has no rates and shows no stall.
-    pub(crate) fn once(group: &DescribedGroup, holds: &Holds) -> Self {
-        Self::of(Group::of(group, holds, &History::new(Duration::ZERO)))
+    pub(crate) fn once(group: &DescribedGroup, queues: &Queues, holds: &Holds) -> Self {
+        Self::of(Group::of(group, queues, holds, &History::new(Duration::ZERO)))
     }
 
     /// The partition that causes the status, or the worst of several.
@@ -111,6 +115,26 @@ impl Diagnosed {
                 "Members that read only committed records wait until the producer ends the transaction, its timeout \
                  expires, or `thalweg transaction abort` aborts it.",
             ),
+            Status::FullDisk => Some(
+                "The queue delivers nothing while it cannot store its locks. Free space on that broker, for example with a \
+                 shorter retention or `thalweg topic delete-records`.",
+            ),
+            Status::NoMembers if self.figures.queue.is_some() => Some(
+                "Start workers, for example with `thalweg work`. A worker that receives over HTTP shows only while it holds \
+                 a record.",
+            ),
+            Status::UnwrittenLetters => Some(
+                "The dead-letter topic must exist, take writes, and not be compacted. Until then these records hold up \
+                 their keys. The log of the partition's leader names the reason.",
+            ),
+            Status::HeldByKey => Some(
+                "The records of a key are delivered one at a time, so more workers do not help. Look for a record that \
+                 fails or is delayed, or for a frequent key. Other keys are not held up.",
+            ),
+            Status::Retrying => Some(
+                "Workers have released them or let their locks expire, or producers have delayed them. The queue delivers \
+                 them when they are due.",
+            ),
             _ => None,
         }
     }
@@ -125,7 +149,9 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
     let deleted = all().filter(|it| it.findings.deleted_records > 0);
     let held = all().filter(|it| it.findings.is_held && !is_recent(it));
     let stuck = all().filter(|it| it.is_stalled() && !it.findings.is_held);
-    let is_busy = !group.members.is_empty() && all().any(|it| writes(it) > 0);
+    let is_busy = group.has_readers() && all().any(|it| writes(it) > 0);
+    let (is_queue, is_drained) =
+        (group.queue.is_some(), group.queue.is_some_and(|it| it.ready == 0));
     if partitions.is_empty() {
         (Status::NoOffsets, None)
     } else if let Some(worst) = deleted.max_by_key(|it| it.findings.deleted_records) {
@@ -136,19 +162,23 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
         (Status::NoLeader, Some(unknown))
     } else if lag == 0 && !is_busy {
         (Status::CaughtUp, None)
-    } else if group.members.is_empty() {
+    } else if group.full_broker.is_some() {
+        (Status::FullDisk, None)
+    } else if !group.has_readers() && !is_drained {
         (Status::NoMembers, None)
-    } else if lag > 0 && group.state != GroupState::Stable.name() {
+    } else if lag > 0 && !is_queue && group.state != GroupState::Stable.name() {
         (Status::Rebalancing, None)
     } else if let Some(oldest) = held.max_by_key(|it| it.findings.transaction_age_ms) {
         (Status::OpenTransaction, Some(oldest))
     } else if let Some(stalest) = stuck.max_by_key(|it| it.stalled_ms) {
         (Status::StuckPartition, Some(stalest))
-    } else if all().all(is_recent) {
+    } else if let Some((cause, worst)) = blockage(group, &partitions) {
+        (cause, Some(worst))
+    } else if is_drained || all().all(is_recent) {
         (Status::KeepingUp, None)
     } else if group.steady_trend.is_some_and(|trend| trend.tenths() < 0) {
         (Status::CatchingUp, None)
-    } else if let Some(hot) = hot(&partitions, lag) {
+    } else if let Some(hot) = hot(&partitions, lag).filter(|_| !is_queue) {
         (Status::HotPartition, Some(hot))
     } else if group.steady_trend.is_none() {
         (Status::Behind, None)
@@ -157,10 +187,73 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
     }
 }
 
+/// The cause for which no worker may get most records of a queue, and the partition with the most such records.
+fn blockage<'a>(group: &Group, partitions: &[&'a Followed]) -> Option<(Status, &'a Followed)> {
+    let QueueRecords { ready, locked, delayed, dead, .. } = group.queue?;
+    let behind_keys: u64 = partitions.iter().map(|it| it.behind_keys).sum();
+    let blocked = |it: &Followed| it.behind_keys + it.queue.map_or(0, |it| it.delayed + it.dead);
+    // A working queue always has some records that wait for a moment.
+    let is_lasting =
+        |it: &Followed| !group.has_readers() || it.lag_ms.is_none_or(|ms| ms > RECENT_MS_MAX);
+    let lasting = partitions.iter().copied().filter(|it| blocked(it) > 0 && is_lasting(it));
+    let worst = lasting.max_by_key(|it| blocked(it))?;
+    let cause = if dead > 0 && dead >= delayed.max(locked) {
+        Status::UnwrittenLetters
+    } else if behind_keys > delayed {
+        Status::HeldByKey
+    } else {
+        Status::Retrying
+    };
+    (behind_keys + delayed + dead > ready + locked).then_some((cause, worst))
+}
+
+/// The sentence for a status that means something else in a queue than in a consumer group.
+fn queue_sentence(group: &Group, status: Status) -> Option<String> {
+    let ready = group.queue?.ready;
+    Some(match status {
+        // The offsets after the start offset include finished records.
+        Status::RecordsDeleted => format!(
+            "The queue has lost up to {} to deletion",
+            values::count(group.deleted_records(), "unfinished record")
+        ),
+        Status::CaughtUp => "The queue has finished every record".to_owned(),
+        Status::NoMembers => {
+            format!("{} ready, but the queue has no workers", with_verb(ready, "is", "are"))
+        }
+        Status::StuckPartition => {
+            "Records are ready, but the workers have finished none for over a minute".to_owned()
+        }
+        Status::SlowConsumers => "The workers are too slow".to_owned(),
+        _ => return None,
+    })
+}
+
 fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String {
     let name = culprit.map(Followed::name).unwrap_or_default();
+    let records = group.queue.unwrap_or_default();
+    let noun = if group.queue.is_some() { "queue" } else { "group" };
     match status {
-        Status::NoOffsets => "The group has not read anything yet".to_owned(),
+        Status::FullDisk => format!(
+            "The disk of broker {}, which stores the state of the queue, is full",
+            group.full_broker.unwrap_or_default()
+        ),
+        Status::UnwrittenLetters => {
+            format!("{} for the dead-letter topic", with_verb(records.dead, "waits", "wait"))
+        }
+        Status::HeldByKey => {
+            let count = group.partitions.iter().map(|it| it.behind_keys).sum();
+            format!(
+                "{} held back by an earlier record of the same key",
+                with_verb(count, "is", "are")
+            )
+        }
+        Status::Retrying => {
+            format!(
+                "{} for a retry or a time of delivery",
+                with_verb(records.delayed, "waits", "wait")
+            )
+        }
+        Status::NoOffsets => format!("The {noun} has not read anything yet"),
         Status::RecordsDeleted => {
             // A group that has read everything stands at the marker of the last transaction in each partition.
             let may_be_markers = culprit.is_some_and(|worst| worst.findings.deleted_records == 1);
@@ -175,7 +268,7 @@ fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String
                 ),
             }
         }
-        Status::BeyondEnd => format!("The group's offset in {name} is beyond the end of the log"),
+        Status::BeyondEnd => format!("The {noun}'s offset in {name} is beyond the end of the log"),
         Status::NoLeader => format!("Partition {name} has no leader that answers"),
         Status::CaughtUp => "The group has read every record".to_owned(),
         Status::NoMembers => "The group is behind, because it has no members".to_owned(),
@@ -185,12 +278,17 @@ fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String
             format!("Partition {name} waits for {transaction}")
         }
         Status::StuckPartition => format!("Partition {name} is stuck"),
-        Status::KeepingUp => "The group keeps up".to_owned(),
-        Status::CatchingUp => "The group is catching up".to_owned(),
+        Status::KeepingUp => format!("The {noun} keeps up"),
+        Status::CatchingUp => format!("The {noun} is catching up"),
         Status::HotPartition => format!("Partition {name} is hot"),
-        Status::Behind => "The group is behind".to_owned(),
+        Status::Behind => format!("The {noun} is behind"),
         Status::SlowConsumers => "The consumers are too slow".to_owned(),
     }
+}
+
+/// Such as `1 record waits` or `2 records wait`.
+fn with_verb(records: u64, singular: &str, plural: &str) -> String {
+    format!("{} {}", values::count(records, "record"), if records == 1 { singular } else { plural })
 }
 
 fn lag_of(partition: &Followed) -> i64 {

@@ -1,4 +1,4 @@
-//! The figures of one consumer group: its members, and its position in each partition.
+//! The figures of one consumer group or queue: its members, and its position in each partition.
 
 use std::time::Duration;
 
@@ -6,10 +6,12 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_base::GroupPosition;
 use thalweg_client::{
-    AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset, DescribedTopicOffsets, Offset,
+    AssignedTopic, BrokerId, DescribedGroup, DescribedMember, DescribedOffset,
+    DescribedTopicOffsets, Offset, QueuePartition,
 };
 
 use super::history::History;
+use super::queue::{Queue, QueueRecords, Queues};
 use super::rate::{Rate, sum};
 use crate::transactions::Holds;
 use crate::values;
@@ -32,6 +34,11 @@ pub struct Group {
     pub read_per_second: Option<Rate>,
     pub commits_per_minute: u64,
     pub rebalances: u64,
+    /// For a queue, its unfinished records.
+    pub queue: Option<QueueRecords>,
+    /// For a queue with a lag, its coordinator if that has a full disk.
+    #[serde(skip)]
+    pub full_broker: Option<i32>,
     pub members: Vec<Member>,
     /// In the order of the group's description.
     pub partitions: Vec<Followed>,
@@ -59,13 +66,19 @@ pub struct Followed {
     pub lag_records: Option<i64>,
     pub lag_ms: Option<i64>,
     pub lag_trend: Option<Rate>,
+    /// For a queue, its unfinished records if they are known.
+    pub queue: Option<QueueRecords>,
+    /// Those of the waiting records that no open transaction explains.
+    #[serde(skip)]
+    pub behind_keys: u64,
     #[serde(flatten)]
     pub findings: Findings,
     #[serde(skip)]
     pub written_per_second: Option<Rate>,
     #[serde(skip)]
     pub read_per_second: Option<Rate>,
-    /// The time for which the partition has had an owner, unread records and the same committed offset.
+    /// The time for which the partition has had an owner, unread records and the same committed offset. In a queue, it has
+    /// had ready records, and the members have finished nothing in that time and the minute before.
     #[serde(skip)]
     pub stalled_ms: Option<i64>,
     /// The instance name of the member, or else its id.
@@ -91,12 +104,21 @@ pub struct Findings {
 const STALLED_MS_MIN: i64 = 40_000;
 
 impl Group {
-    pub(super) fn of(it: &DescribedGroup, holds: &Holds, history: &History) -> Self {
+    pub(super) fn of(
+        it: &DescribedGroup,
+        queues: &Queues,
+        holds: &Holds,
+        history: &History,
+    ) -> Self {
+        let queue = queues.get(&it.group);
         let partitions: Vec<Followed> = it
             .offsets
             .iter()
             .flat_map(|topic| topic.partitions.iter().map(move |offset| (topic, offset)))
-            .map(|(topic, offset)| Followed::of(it, topic, offset, holds, history))
+            .map(|(topic, offset)| {
+                let figures = queue.and_then(|it| it.partition(topic.topic, offset.partition));
+                Followed::of(it, topic, offset, figures, holds, history)
+            })
             .collect();
         Self {
             group: it.group.clone(),
@@ -109,6 +131,8 @@ impl Group {
             read_per_second: sum(partitions.iter().map(|it| it.read_per_second)),
             commits_per_minute: it.commits_per_minute,
             rebalances: it.rebalances,
+            queue: queue.map(Queue::records),
+            full_broker: queue.and_then(|it| it.full_broker).map(BrokerId::get),
             members: it.members.iter().map(Member::of).collect(),
             partitions,
         }
@@ -118,6 +142,12 @@ impl Group {
     pub fn age_ms(&self) -> Option<i64> {
         let lacks_age = |it: &Followed| it.lag_ms.is_none();
         self.lag_ms.filter(|ms| *ms > 0 || !self.partitions.iter().any(lacks_age))
+    }
+
+    /// Whether anybody reads. A worker that receives over HTTP is no member of its queue.
+    pub(super) fn has_readers(&self) -> bool {
+        let is_finishing = self.read_per_second.is_some_and(|rate| rate.tenths() > 0);
+        !self.members.is_empty() || self.queue.is_some_and(|it| it.locked > 0 || is_finishing)
     }
 
     /// The offsets that were deleted before the group read them, in all partitions.
@@ -151,6 +181,7 @@ impl Followed {
         group: &DescribedGroup,
         topic: &DescribedTopicOffsets,
         it: &DescribedOffset,
+        queue: Option<&QueuePartition>,
         holds: &Holds,
         history: &History,
     ) -> Self {
@@ -166,7 +197,11 @@ impl Followed {
             lag_records: known(it.lag_records),
             lag_ms: known(it.lag_ms),
             lag_trend: progress.map(|it| it.lag),
-            findings: Findings::of(topic, it, holds, stalled_ms >= Some(STALLED_MS_MIN)),
+            queue: queue.map(QueueRecords::of),
+            behind_keys: queue.map_or(0, |queue| {
+                queue.waiting.saturating_sub(behind_transaction(queue, it, holds))
+            }),
+            findings: Findings::of(topic, it, queue, holds, stalled_ms >= Some(STALLED_MS_MIN)),
             written_per_second: progress.map(|it| it.written),
             read_per_second: progress.map(|it| it.read),
             stalled_ms,
@@ -179,16 +214,24 @@ impl Followed {
         format!("{}:{}", self.topic, self.partition)
     }
 
-    /// Whether the partition has had an owner, unread records and the same committed offset for too long.
+    /// Whether a member could have read on for too long.
     pub(super) fn is_stalled(&self) -> bool {
         self.stalled_ms >= Some(STALLED_MS_MIN)
     }
+}
+
+/// The offsets that a queue has not scanned, from the start of an open transaction on.
+fn behind_transaction(queue: &QueuePartition, offset: &DescribedOffset, holds: &Holds) -> u64 {
+    holds.stable_end(queue.topic, queue.partition).map_or(0, |stable| {
+        offset.high_watermark.since(queue.end.max(stable.last_stable)).max(0).unsigned_abs()
+    })
 }
 
 impl Findings {
     fn of(
         topic: &DescribedTopicOffsets,
         it: &DescribedOffset,
+        queue: Option<&QueuePartition>,
         holds: &Holds,
         is_stalled: bool,
     ) -> Self {
@@ -201,8 +244,14 @@ impl Findings {
             last_stable: stable.map_or(Offset::NONE, |it| it.last_stable),
             stable_records_end: stable.map_or(Offset::NONE, |it| it.records_end),
         };
-        // Within a transaction, only a stall tells a waiting member from a reader of uncommitted records.
-        let is_held = position.is_held() || (position.is_in_transaction() && is_stalled);
+        let is_held = match queue {
+            // Within a transaction, only a stall tells a waiting member from a reader of uncommitted records.
+            None => position.is_held() || (position.is_in_transaction() && is_stalled),
+            // For a queue that reads uncommitted records, those behind the transaction would be ready.
+            Some(queue) => {
+                queue.ready == 0 && queue.waiting > 0 && behind_transaction(queue, it, holds) > 0
+            }
+        };
         let transaction =
             is_held.then(|| holds.transaction(&topic.name, it.partition.get())).flatten();
         Self {

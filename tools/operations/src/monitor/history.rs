@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use thalweg_client::{DescribedGroup, DescribedTopic, PartitionIndex, TopicId};
 
+use super::queue::Queues;
 use super::rate::Rate;
 use super::sample::Sample;
 use super::trend::Trend;
@@ -36,7 +37,7 @@ struct Position {
     committed: i64,
     high_watermark: i64,
     lag_records: i64,
-    /// The first of the consecutive samples with an owner, unread records and this committed offset.
+    /// The first of the consecutive samples with this committed offset in which a member could have read on.
     stalled_since: Option<Duration>,
 }
 
@@ -66,7 +67,7 @@ impl History {
         }
         let mut trends = std::mem::take(&mut self.trends);
         for group in sample.groups.iter().flatten() {
-            let positions = self.positions(group, sample.at);
+            let positions = self.positions(group, &sample.queues, sample.at);
             let mut trend = trends.remove(&group.group).unwrap_or_default();
             trend.add(sample.at, positions.values().map(|it| it.lag_records).sum());
             self.trends.insert(group.group.clone(), trend);
@@ -80,7 +81,13 @@ impl History {
         }
     }
 
-    fn positions(&self, group: &DescribedGroup, at: Duration) -> BTreeMap<PartitionKey, Position> {
+    fn positions(
+        &self,
+        group: &DescribedGroup,
+        queues: &Queues,
+        at: Duration,
+    ) -> BTreeMap<PartitionKey, Position> {
+        let queue = queues.get(&group.group);
         let former = self.snapshots.back().and_then(|it| it.positions.get(&group.group));
         let mut positions = BTreeMap::new();
         for topic in &group.offsets {
@@ -89,11 +96,20 @@ impl History {
                 let unmoved =
                     former.and_then(|it| it.get(&key)).filter(|it| it.committed == committed);
                 let since = unmoved.and_then(|it| it.stalled_since).unwrap_or(at);
+                let is_waiting = match queue {
+                    None => it.lag_records > 0 && !it.owner.is_empty(),
+                    // Workers own no partition, so a finished record anywhere shows that they work.
+                    Some(queue) => {
+                        let figures = queue.partition(topic.topic, it.partition);
+                        let is_ready = figures.is_some_and(|it| it.ready > 0);
+                        is_ready && !group.members.is_empty() && !queue.is_advancing()
+                    }
+                };
                 let position = Position {
                     committed,
                     high_watermark: it.high_watermark.get(),
                     lag_records: it.lag_records,
-                    stalled_since: (it.lag_records > 0 && !it.owner.is_empty()).then_some(since),
+                    stalled_since: is_waiting.then_some(since),
                 };
                 positions.insert(key, position);
             }

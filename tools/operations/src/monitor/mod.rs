@@ -1,7 +1,7 @@
 //! Watches a cluster for `thalweg top` and the console: samples, the figures of one moment, and their course over time.
 //! The diagnosis of a group is here too, because it rests on these figures.
 //!
-//! Only `poll` sends requests. All other parts are pure: they get samples and the time as arguments. Never changes anything in
+//! Only `poll` sends requests, and `queue` if a disk is full. All other parts are pure: they get samples and the time as arguments. Never changes anything in
 //! the cluster.
 
 mod diagnosis;
@@ -9,6 +9,7 @@ mod figures;
 mod group;
 mod history;
 pub mod poll;
+mod queue;
 mod rate;
 mod sample;
 mod state;
@@ -20,6 +21,7 @@ pub mod unknown;
 pub use diagnosis::Diagnosed;
 pub use figures::{Broker, Figures, Partition, Topic};
 pub use group::{Findings, Followed, Group, Member};
+pub use queue::{QueueRecords, Queues};
 pub use rate::{Rate, short};
 pub use sample::{RoundResult, Sample};
 pub use state::Monitor;

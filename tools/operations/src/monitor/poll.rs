@@ -9,6 +9,7 @@ use thalweg_client::{
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
+use super::queue::Queues;
 use super::sample::{RoundResult, Sample};
 use super::unknown::{self, Unknown};
 use crate::clock::Started;
@@ -21,7 +22,7 @@ const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 /// The time for the moves. Their progress comes from the controller, which must not delay the other figures either.
 const MOVES_MAX: Duration = Duration::from_secs(1);
 
-/// The time for open transactions, whose coordinator may be loading.
+/// The time for open transactions and for the disks of queues, whose coordinators may be loading.
 const HOLDS_MAX: Duration = Duration::from_secs(1);
 
 /// The subject of a round.
@@ -89,13 +90,17 @@ async fn sample(admin: &Admin, scope: Scope, started: Started) -> Result<Sample,
         timeout(MOVES_MAX, admin.describe_moves()).await.ok()?.ok()
     };
     let (topics, groups, moves) = tokio::join!(admin.describe_topics(), groups, moves);
-    let (groups, groups_unknown) = match groups {
-        Ok((groups, unknown)) => (Ok(groups), unknown),
-        Err(reason) => (Err(reason), Vec::new()),
+    let (groups, mut queues, groups_unknown) = match groups {
+        Ok((groups, queues, unknown)) => (Ok(groups), queues, unknown),
+        Err(reason) => (Err(reason), Queues::default(), Vec::new()),
     };
     let at = started.elapsed();
-    let holds = Holds::find(&admin, groups.as_deref().unwrap_or_default(), HOLDS_MAX).await;
-    Ok(Sample { cluster, silent, topics: topics?, groups, groups_unknown, holds, moves, at })
+    let (holds, _) = tokio::join!(
+        Holds::find(&admin, groups.as_deref().unwrap_or_default(), HOLDS_MAX),
+        timeout(HOLDS_MAX, queues.find_full_disks(&admin, &cluster.brokers))
+    );
+    let topics = topics?;
+    Ok(Sample { cluster, silent, topics, groups, groups_unknown, queues, holds, moves, at })
 }
 
 const fn unknown_cluster() -> ClusterDescription {
@@ -117,14 +122,18 @@ const fn unknown_cluster() -> ClusterDescription {
 }
 
 /// The groups that can be listed and described, and the errors for the others.
-async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Vec<Unknown>), AdminError> {
+async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Queues, Vec<Unknown>), AdminError> {
     let listing = admin.list_groups(&[]).await?;
     let names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
-    let mut described =
-        if names.is_empty() { Vec::new() } else { admin.describe_groups(&names).await? };
+    let details = if names.is_empty() {
+        Vec::new()
+    } else {
+        admin.describe_groups_and_queues(&names).await?
+    };
+    let (mut described, queues) = Queues::split(details);
     let unknown = unknown::by_cause(&listing.missing, &described);
     described.retain(|it| it.error.is_none());
-    Ok((described, unknown))
+    Ok((described, queues, unknown))
 }
 
 /// Requests two samples, from which rates can be computed. Any error is final.

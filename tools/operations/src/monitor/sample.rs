@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use thalweg_client::{BrokerId, ClusterDescription, DescribedGroup, DescribedTopic, Moves};
 
+use super::queue::Queues;
 use super::unknown::Unknown;
 use crate::transactions::Holds;
 
@@ -20,6 +21,8 @@ pub struct Sample {
     pub groups: Result<Vec<DescribedGroup>, String>,
     /// The groups and shards that are missing, and why.
     pub groups_unknown: Vec<Unknown>,
+    /// The figures of those groups that are queues.
+    pub queues: Queues,
     /// The open transactions before which these groups stand.
     pub holds: Holds,
     /// `None` if the brokers cannot describe moves, or do not do so in time.

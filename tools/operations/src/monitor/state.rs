@@ -10,6 +10,7 @@ use super::diagnosis::Diagnosed;
 use super::figures::Figures;
 use super::group::Group;
 use super::history::History;
+use super::queue::Queues;
 use super::sample::{RoundResult, Sample};
 use super::unknown;
 use crate::transactions::Holds;
@@ -29,6 +30,7 @@ pub struct Monitor {
     history: History,
     brokers: BTreeMap<i32, DescribedBroker>,
     groups: Vec<DescribedGroup>,
+    queues: Queues,
     holds: Holds,
 }
 
@@ -44,6 +46,7 @@ impl Monitor {
             history: History::new(window),
             brokers: BTreeMap::new(),
             groups: Vec::new(),
+            queues: Queues::default(),
             holds: Holds::default(),
         }
     }
@@ -74,8 +77,9 @@ impl Monitor {
         self.has_old_groups = sample.groups.is_err();
         if let Ok(groups) = &mut sample.groups {
             (self.groups, self.holds) = (std::mem::take(groups), std::mem::take(&mut sample.holds));
+            self.queues = std::mem::take(&mut sample.queues);
         }
-        let diagnosed = |it| Diagnosed::of(Group::of(it, &self.holds, &self.history));
+        let diagnosed = |it| Diagnosed::of(Group::of(it, &self.queues, &self.holds, &self.history));
         let groups = self.groups.iter().map(diagnosed).collect();
         self.figures = Arc::new(Figures::of(&sample, groups, &self.brokers, &self.history));
         (self.sampled_at, self.silence) = (Some(sample.at), None);

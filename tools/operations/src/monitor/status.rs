@@ -24,6 +24,10 @@ pub enum Status {
     HotPartition,
     Behind,
     SlowConsumers,
+    FullDisk,
+    UnwrittenLetters,
+    HeldByKey,
+    Retrying,
 }
 
 /// The urgency of a status, from harmless to grave.
@@ -37,14 +41,18 @@ pub enum Severity {
 }
 
 impl Status {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 18] = [
         Self::RecordsDeleted,
         Self::BeyondEnd,
         Self::NoLeader,
+        Self::FullDisk,
         Self::OpenTransaction,
         Self::StuckPartition,
         Self::NoMembers,
         Self::Rebalancing,
+        Self::UnwrittenLetters,
+        Self::HeldByKey,
+        Self::Retrying,
         Self::HotPartition,
         Self::SlowConsumers,
         Self::Behind,
@@ -71,6 +79,10 @@ impl Status {
             Self::HotPartition => "hot-partition",
             Self::Behind => "behind",
             Self::SlowConsumers => "slow-consumers",
+            Self::FullDisk => "full-disk",
+            Self::UnwrittenLetters => "unwritten-letters",
+            Self::HeldByKey => "held-by-key",
+            Self::Retrying => "retrying",
         }
     }
 
@@ -82,10 +94,14 @@ impl Status {
             | Self::CatchingUp
             | Self::HotPartition
             | Self::Behind
+            | Self::UnwrittenLetters
+            | Self::HeldByKey
+            | Self::Retrying
             | Self::SlowConsumers => Severity::Lagging,
             Self::RecordsDeleted
             | Self::BeyondEnd
             | Self::NoLeader
+            | Self::FullDisk
             | Self::OpenTransaction
             | Self::StuckPartition => Severity::Grave,
         }

@@ -5,6 +5,7 @@ mod outage;
 mod patterns;
 mod reset;
 mod terminals;
+pub mod worker;
 
 use tempfile::TempDir;
 use thalweg_harness::Broker;

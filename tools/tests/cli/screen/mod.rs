@@ -53,6 +53,24 @@ fn pages_are_sorted_filtered_opened_and_left() {
 }
 
 #[test]
+fn page_of_a_queue_has_the_states_of_its_records() {
+    let folder = tempfile::tempdir().unwrap();
+    let broker = Broker::start(&folder.path().join("data"));
+    traffic(&broker);
+    broker.run(&["queue", "create", "mail", "--topic", "quakes"]).good();
+    let mut top = Terminal::start(&mut broker.command(&["top", "--interval", "100ms"]));
+    top.until("a topic", |screen| screen.contains("quakes"));
+    top.press("2");
+    top.until("the queue", |screen| screen.contains("mail") && screen.contains("no-members"));
+    top.press("\r");
+    let parts = ["3 records are ready", "READY", "LOCKED", "DELAYED", "WAITING", "DEAD", "BEHIND"];
+    let screen = top.until("its records", |screen| parts.iter().all(|part| screen.contains(part)));
+    assert!(!screen.contains("OWN"), "{screen}");
+    top.press("q");
+    assert_eq!(top.end(), 0);
+}
+
+#[test]
 fn screen_survives_a_killed_broker() {
     let folder = tempfile::tempdir().unwrap();
     let mut broker = Broker::start(&folder.path().join("data"));

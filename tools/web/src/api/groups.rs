@@ -39,7 +39,7 @@ struct Selection {
     /// Only groups with one of these statuses.
     #[serde(default)]
     #[schemars(inner(pattern(
-        r"^(records-deleted|beyond-end|no-leader|open-transaction|no-members|rebalancing|behind|keeping-up|caught-up|no-offsets)$"
+        r"^(records-deleted|beyond-end|no-leader|full-disk|open-transaction|no-members|rebalancing|unwritten-letters|held-by-key|retrying|behind|keeping-up|caught-up|no-offsets)$"
     )))]
     status: Vec<String>,
     /// The order of the groups; by default `name`.
@@ -65,10 +65,7 @@ async fn describe(
     Path(group): Path<String>,
     _: Query<NoParameters>,
 ) -> Result<Json<GroupDescription>, HttpError> {
-    let admin = caller.client().admin();
-    let group = admin.describe_group(&group).await?;
-    let diagnosed = groups::diagnose(&admin, &group).await;
-    Ok(Json(GroupDescription::of(group, &diagnosed)))
+    Ok(Json(GroupDescription::of(groups::inspect(&caller.client().admin(), &group).await?)))
 }
 
 async fn delete(

@@ -146,7 +146,10 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Diagnosed]) -> Marku
             } }
             tbody { @for it in groups {
                 tr {
-                    td.grow { a href=(links::group(&it.group)) { (ui::name(&it.group)) } }
+                    td.grow {
+                        a href=(links::group(&it.group)) { (ui::name(&it.group)) }
+                        @if it.queue.is_some() { " " small.dim { "queue" } }
+                    }
                     td { (group::status(viewer, it)) }
                     td.wide.dim { (topics(it)) }
                     td.num.wide { (grouped(it.members.len())) }

@@ -125,3 +125,60 @@ fn trouble_sorts_by_severity_and_then_by_records() {
     let sorted = [deleted, group(&[(44_168, 1)]), abandoned(15), abandoned(3), group(&[(50, 10)])];
     assert!(sorted.map(|it| Diagnosed::of(it).trouble()).is_sorted_by(|a, b| a < b));
 }
+
+/// A queue with one member, and with these ready, locked, delayed, waiting and dead records in its second partition.
+fn queue([ready, locked, delayed, waiting, dead]: [u64; 5]) -> Group {
+    let records = QueueRecords { ready, locked, delayed, waiting, dead };
+    let mut group = group(&[(0, 0), (records.counts().iter().sum::<u64>().cast_signed(), 0)]);
+    group.queue = Some(records);
+    (group.partitions[1].queue, group.partitions[1].behind_keys) = (Some(records), waiting);
+    group
+}
+
+#[test]
+fn queue_is_judged_by_the_states_of_its_records() {
+    check(&queue([0, 0, 0, 0, 0]), Status::CaughtUp, None);
+    check(&queue([0, 3, 0, 0, 0]), Status::KeepingUp, None);
+    check(&queue([0, 3, 1, 1, 0]), Status::KeepingUp, None);
+    check(&queue([900, 3, 1, 50, 0]), Status::SlowConsumers, None);
+    check(&queue([0, 3, 40, 7, 0]), Status::Retrying, Some(1));
+    check(&queue([0, 0, 1, 900, 0]), Status::HeldByKey, Some(1));
+    check(&queue([0, 30, 0, 900, 1]), Status::HeldByKey, Some(1));
+    check(&queue([0, 0, 0, 900, 1]), Status::UnwrittenLetters, Some(1));
+}
+
+#[test]
+fn recent_records_may_wait_in_a_working_queue() {
+    let mut recent = queue([0, 1, 0, 900, 0]);
+    recent.partitions[1].lag_ms = Some(500);
+    check(&recent, Status::KeepingUp, None);
+}
+
+#[test]
+fn queue_needs_workers_only_for_ready_records() {
+    let empty =
+        |counts| Group { members: Vec::new(), state: GroupState::Empty.name(), ..queue(counts) };
+    check(&empty([5, 0, 0, 0, 0]), Status::NoMembers, None);
+    check(&empty([0, 0, 5, 0, 0]), Status::Retrying, Some(1));
+    check(&empty([5, 1, 0, 0, 0]), Status::SlowConsumers, None);
+    let finishing = Group { read_per_second: Some(per_second(3)), ..empty([5, 0, 0, 0, 0]) };
+    check(&finishing, Status::SlowConsumers, None);
+}
+
+#[test]
+fn graver_trouble_of_a_queue_hides_its_keys() {
+    let mut queue = queue([2, 0, 1, 900, 0]);
+    queue.partitions[1].stalled_ms = Some(40_000);
+    check(&queue, Status::StuckPartition, Some(1));
+    queue.partitions[1].findings = held(60_000);
+    check(&queue, Status::OpenTransaction, Some(1));
+    queue.full_broker = Some(2);
+    check(&queue, Status::FullDisk, None);
+}
+
+#[test]
+fn queue_has_no_hot_partition() {
+    let mut queue = queue([5_000, 1, 0, 0, 0]);
+    queue.partitions[1].written_per_second = Some(per_second(50));
+    check(&queue, Status::SlowConsumers, None);
+}

@@ -46,11 +46,28 @@ const fn tone(status: Status) -> Tone {
 fn detail(group: &Diagnosed) -> Markup {
     let lag = values::count(group.lag_records.unwrap_or(0), "record");
     let advice = || ui::prose(group.advice().unwrap_or_default());
+    let is_queue = group.queue.is_some();
     match group.status {
+        Status::CaughtUp if is_queue => html! { "No record is ready, locked or delayed." },
+        Status::NoMembers if is_queue => advice(),
+        Status::StuckPartition if is_queue => html! {
+            "The workers are blocked, fail on every record, or need minutes for each."
+            (oldest_record(group))
+        },
+        Status::KeepingUp if is_queue => {
+            html! { "No record waits long for a worker. Its lag is " (lag) "." }
+        }
+        Status::SlowConsumers if is_queue => html! {
+            "Producers write " (ui::rate(group.written_per_second)) " records a second, and the workers finish "
+            (ui::rate(group.read_per_second)) ". Add workers: their number does not depend on the partitions."
+        },
+        Status::UnwrittenLetters | Status::HeldByKey | Status::Retrying => {
+            html! { (advice()) (oldest_record(group)) }
+        }
         Status::NoOffsets => {
             html! { "It has no committed offset, and no member owns a partition." }
         }
-        Status::RecordsDeleted | Status::BeyondEnd => advice(),
+        Status::RecordsDeleted | Status::BeyondEnd | Status::FullDisk => advice(),
         Status::NoLeader => html! {
             "Nobody can read this partition, and its lag is not known. The "
             a href="/" { "overview" } " names the broker that is missing."
@@ -81,6 +98,17 @@ fn detail(group: &Diagnosed) -> Markup {
             "Its lag is " (lag) ". The next samples will show whether the lag shrinks."
         },
         Status::SlowConsumers => slow(group),
+    }
+}
+
+/// Links to the record at the start offset of a queue, in the partition that causes its status.
+fn oldest_record(group: &Diagnosed) -> Markup {
+    let Some(partition) = group.culprit() else { return Markup::default() };
+    let start = partition.committed.unwrap_or(0);
+    let href = links::record(&partition.topic, partition.partition, start);
+    html! {
+        " See " a #next-record href={ (href) "?seek=next" } { "the oldest unfinished record" }
+        " of " (ui::name(&partition.name())) "."
     }
 }
 

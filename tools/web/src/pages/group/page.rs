@@ -1,4 +1,4 @@
-//! The page `/groups/G`: diagnosis, charts, members and partitions, all from the sample.
+//! The page `/groups/G`: diagnosis, charts, members and partitions from the sample, and the settings of a queue.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use axum::response::{Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_operations::groups;
+use thalweg_operations::groups::{self, QueueSettings};
 use thalweg_operations::monitor::{Diagnosed, Followed, Group, Metric};
 
 use super::diagnosis::{diagnosis, note};
-use super::reset;
+use super::{queue, reset};
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
@@ -43,6 +43,12 @@ async fn page(
         // Fails for a group that is unknown, forbidden or unavailable. Otherwise the group is newer than the sample.
         viewer.client.admin().describe_group(&name).await?;
     }
+    let is_queue = group.is_some_and(|it| it.queue.is_some());
+    let settings = if is_queue && viewer.snapshot.silence.is_none() {
+        Some(QueueSettings::find(&viewer.client.admin(), &name).await)
+    } else {
+        None
+    };
     let href = links::group(&name);
     let body = html! {
         div #group data-live {
@@ -56,22 +62,33 @@ async fn page(
                 (ui::empty("The group is new", &html! { "Its figures appear with the next sample." }))
             }
         }
+        @if let Some(settings) = &settings {
+            (ui::section("Settings", &html! {}, &queue::settings(settings.as_ref())))
+        }
         @if viewer.may_change {
             details #delete .panel {
                 summary { "Delete the group" }
                 (Confirmation::form(&format!("{href}/delete"), "group", &name, &html! {
                     p { "This deletes the committed offsets. The group must have no members." }
+                    @if is_queue { p { "The settings and the dead letters of the queue stay." } }
                     (CommandLine::new("group delete", &name).markup(&viewer))
                 }))
             }
         }
     };
     let actions = html! {
+        @if let Some(Ok(settings)) = &settings { (queue::dead_letters_button(settings)) }
         a #reset .button href={ (href) "/reset" } data-key="r" data-key-help="Reset offsets" {
             (ui::icon(Icon::Undo)) "Reset offsets"
         }
     };
-    let state = html! { @if let Some(group) = group { (ui::group_state(group.state)) } };
+    let state = html! {
+        @if is_queue {
+            (ui::badge(Tone::Plain, "queue"))
+        } @else if let Some(group) = group {
+            (ui::group_state(group.state))
+        }
+    };
     let page = Page::new(Section::Groups, &name).crumb("Groups", "/groups");
     Ok(viewer.page(page.summary(state).actions(actions), &body))
 }
@@ -90,20 +107,25 @@ async fn delete(
 fn overview(viewer: &Viewer, group: &Diagnosed) -> Markup {
     let series = |metric: fn(String) -> Metric| viewer.series(&metric(group.group.clone()));
     let lag = series(Metric::GroupLag);
-    let rates = [("written", series(Metric::GroupWritten)), ("read", series(Metric::GroupRead))];
+    let read = if group.queue.is_some() { "finished" } else { "read" };
+    let rates = [("written", series(Metric::GroupWritten)), (read, series(Metric::GroupRead))];
     html! {
         @if let Some(reason) = &viewer.snapshot.silence {
             (ui::verdict(Tone::Unknown, "The state of the group is not known", &ui::prose(reason)))
         } @else {
             (diagnosis(group))
         }
-        (ui::stats(&[
-            ("Lag", format!("{} records", ui::number(group.lag_records))),
-            ("Behind", ui::age(group.age_ms())),
-            ("Written", format!("{} /s", ui::rate(group.written_per_second))),
-            ("Read", format!("{} /s", ui::rate(group.read_per_second))),
-            ("Members", group.members.len().to_string()),
-        ]))
+        @if let Some(records) = group.queue {
+            (queue::stats(group, records))
+        } @else {
+            (ui::stats(&[
+                ("Lag", format!("{} records", ui::number(group.lag_records))),
+                ("Behind", ui::age(group.age_ms())),
+                ("Written", format!("{} /s", ui::rate(group.written_per_second))),
+                ("Read", format!("{} /s", ui::rate(group.read_per_second))),
+                ("Members", group.members.len().to_string()),
+            ]))
+        }
         @if group.lag_ms >= Some(EXPLAINED_AGE_MS_MIN) {
             p.dim { "“Behind” goes by the timestamps of the unread records. A producer may have set them to the time of an old event." }
         }
@@ -124,24 +146,31 @@ fn partitions(group: &Group, page: Option<usize>) -> Markup {
         });
     }
     let lag_max = partitions.iter().filter_map(|it| it.lag_records).max().unwrap_or(0);
+    let is_queue = group.queue.is_some();
     html! {
         div.scroll { table #partitions {
             thead { tr {
-                th { "Partition" } th.num { "Committed" } th.num.wide { "High watermark" }
-                th.num { "Lag" } th.wide {} th.num { "Behind" } th.num.wide { "Written/s" }
-                th.num.wide { "Read/s" } th.grow.wide { "Owner" }
+                @if is_queue {
+                    th.grow { "Partition" } th.num.wide { "Start offset" } (queue::state_headings())
+                    th.num { "Lag" } th.num { "Behind" } th.num.wide { "Written/s" }
+                    th.num.wide { "Finished/s" }
+                } @else {
+                    th { "Partition" } th.num { "Committed" } th.num.wide { "High watermark" }
+                    th.num { "Lag" } th.wide {} th.num { "Behind" } th.num.wide { "Written/s" }
+                    th.num.wide { "Read/s" } th.grow.wide { "Owner" }
+                }
             } }
-            tbody { @for it in paging.slice(&partitions) { (partition(it, lag_max)) } }
+            tbody { @for it in paging.slice(&partitions) { (partition(it, lag_max, is_queue)) } }
         } }
         (paging.links(|page| format!("?page={page}")))
     }
 }
 
-fn partition(it: &Followed, lag_max: i64) -> Markup {
+fn partition(it: &Followed, lag_max: i64, is_queue: bool) -> Markup {
     let [lag, lag_max] = [it.lag_records.unwrap_or(0), lag_max].map(i64::unsigned_abs);
     html! {
         tr {
-            td.mono {
+            td.mono.grow[is_queue] {
                 @if it.topic.is_empty() {
                     span.dim { "(deleted):" (it.partition) }
                 } @else {
@@ -151,7 +180,7 @@ fn partition(it: &Followed, lag_max: i64) -> Markup {
                 }
                 @if !it.findings.note().is_empty() { div.finding { (note(&it.findings)) } }
             }
-            td.num {
+            td.num.wide[is_queue] {
                 @match it.committed {
                     Some(offset) if lag > 0 && it.findings.deleted_records == 0 => {
                         a href={ (links::record(&it.topic, it.partition, offset)) "?seek=next" } {
@@ -161,13 +190,19 @@ fn partition(it: &Followed, lag_max: i64) -> Markup {
                     _ => { (ui::number(it.committed)) }
                 }
             }
-            td.num.wide { (ui::number(it.high_watermark)) }
+            @if is_queue {
+                (queue::state_cells(it.queue))
+            } @else {
+                td.num.wide { (ui::number(it.high_watermark)) }
+            }
             td.num { (ui::number(it.lag_records)) }
-            td.wide { (ui::meter(lag, lag_max, Tone::Plain)) }
+            @if !is_queue { td.wide { (ui::meter(lag, lag_max, Tone::Plain)) } }
             td.num { (ui::age(it.lag_ms)) }
             td.num.wide { (ui::rate(it.written_per_second)) }
             td.num.wide { (ui::rate(it.read_per_second)) }
-            td.mono.dim.grow.wide { (ui::name(it.owner.as_deref().unwrap_or("–"))) }
+            @if !is_queue {
+                td.mono.dim.grow.wide { (ui::name(it.owner.as_deref().unwrap_or("–"))) }
+            }
         }
     }
 }
@@ -180,23 +215,27 @@ fn members(group: &Group, page: Option<usize>) -> Markup {
         }
     }
     let paging = Paging::new(page, group.members.len());
+    let has_owners = group.queue.is_none();
     html! {
         div.scroll { table #members {
             thead { tr {
-                th.grow { "Member" } th.wide { "Client" } th.wide { "Host" } th.num { "Partitions" }
-                th.num { "Lag" } th.num.wide { "Last heartbeat" }
+                th.grow { "Member" } th.wide { "Client" } th.wide { "Host" }
+                @if has_owners { th.num { "Partitions" } th.num { "Lag" } }
+                th.num.wide[has_owners] { "Last heartbeat" }
             } }
             tbody { @for it in paging.slice(&group.members) {
                 tr {
                     td.mono.grow { (ui::name(&it.member)) }
                     td.wide { (ui::name(&it.client)) }
                     td.mono.wide { (ui::name(&it.host)) }
-                    td.num {
-                        (it.partitions_owned)
-                        @if it.partitions_target != it.partitions_owned { " → " (it.partitions_target) }
+                    @if has_owners {
+                        td.num {
+                            (it.partitions_owned)
+                            @if it.partitions_target != it.partitions_owned { " → " (it.partitions_target) }
+                        }
+                        td.num { (ui::number(lags.get(it.member.as_str()).copied())) }
                     }
-                    td.num { (ui::number(lags.get(it.member.as_str()).copied())) }
-                    td.num.wide { (ui::age(i64::try_from(it.heartbeat_age_ms).ok())) " ago" }
+                    td.num.wide[has_owners] { (ui::age(i64::try_from(it.heartbeat_age_ms).ok())) " ago" }
                 }
             } }
         } }

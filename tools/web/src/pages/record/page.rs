@@ -170,6 +170,9 @@ fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Markup {
                 (omitted(positions.len(), "group"))
                 small.dim {
                     "A group has passed a record if its committed offset is higher, which a reset also causes."
+                    @if positions.iter().any(|it| it.may_have_passed) {
+                        " A queue also finishes single records after that offset."
+                    }
                 }
             }
         }
@@ -180,8 +183,11 @@ fn reader(record: &ConsumedRecord, position: &GroupPosition) -> Markup {
     let href = links::group(&position.group);
     let (to, scope) = (record.offset.to_string(), format!("{}:{}", record.topic, record.partition));
     let reset = links::with_query(&format!("{href}/reset"), &[("to", &to), ("topic", &scope)]);
-    let (tone, word) =
-        if position.passed { (Tone::Good, "passed") } else { (Tone::Plain, "not yet") };
+    let (tone, word) = match position {
+        GroupPosition { passed: true, .. } => (Tone::Good, "passed"),
+        GroupPosition { may_have_passed: true, .. } => (Tone::Unknown, "maybe"),
+        _ => (Tone::Plain, "not yet"),
+    };
     html! {
         tr data-group=(position.group) data-passed=(position.passed) {
             td.grow { a href=(href) { (ui::name(&position.group)) } }

@@ -92,11 +92,14 @@ impl Table {
 /// Names the groups that have passed the record, and counts the others.
 fn readers(groups: &[GroupPosition]) -> Markup {
     let passed: Vec<_> = groups.iter().filter(|it| it.passed).collect();
+    let uncertain = groups.iter().filter(|it| it.may_have_passed).count();
     html! {
         @if groups.is_empty() {
             span.absent { "no group reads it" }
         } @else {
-            span.dim { (passed.len()) " of " (groups.len()) }
+            span.dim {
+                (passed.len()) @if uncertain > 0 { " to " (passed.len() + uncertain) } " of " (groups.len())
+            }
             @for it in passed.iter().take(GROUPS_MAX) {
                 " " span.passed { (ui::icon(Icon::Check)) (ui::name(&it.group)) }
             }

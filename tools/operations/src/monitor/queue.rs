@@ -1,0 +1,145 @@
+//! The figures that only queues have: their unfinished records by state, and a full disk that stops them.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::iter::Sum;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_base::QueueFigures;
+use thalweg_client::{
+    Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, PartitionIndex, QueuePartition,
+    TopicId,
+};
+
+use crate::broker_state::full_directories;
+use crate::values::grouped;
+
+/// The unfinished records of a queue. They add up to its lag.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct QueueRecords {
+    /// Records that a worker can get now.
+    pub ready: u64,
+    /// Records on which workers are working.
+    pub locked: u64,
+    /// Records that wait for their back-off or their time of delivery.
+    pub delayed: u64,
+    /// Records behind an earlier record of their key, or behind an open transaction.
+    pub waiting: u64,
+    /// Records whose dead letters are not written yet.
+    pub dead: u64,
+}
+
+impl QueueRecords {
+    /// The names of the states, in the order of [`Self::counts`].
+    pub const STATES: [&str; 5] = QueueFigures::STATES;
+
+    pub(super) const fn of(it: &QueuePartition) -> Self {
+        let QueuePartition { ready, locked, delayed, waiting, dead, .. } = *it;
+        Self { ready, locked, delayed, waiting, dead }
+    }
+
+    pub const fn counts(self) -> [u64; 5] {
+        [self.ready, self.locked, self.delayed, self.waiting, self.dead]
+    }
+}
+
+impl Sum for QueueRecords {
+    fn sum<I: Iterator<Item = Self>>(records: I) -> Self {
+        records.fold(Self::default(), |sum, it| Self {
+            ready: sum.ready + it.ready,
+            locked: sum.locked + it.locked,
+            delayed: sum.delayed + it.delayed,
+            waiting: sum.waiting + it.waiting,
+            dead: sum.dead + it.dead,
+        })
+    }
+}
+
+/// Names the states that have records; empty if there are none.
+impl fmt::Display for QueueRecords {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let states = Self::STATES.into_iter().zip(self.counts()).filter(|(_, count)| *count > 0);
+        let parts = states.map(|(state, count)| format!("{} {state}", grouped(count)));
+        f.write_str(&parts.collect::<Vec<_>>().join(", "))
+    }
+}
+
+/// The queues among some described groups.
+#[derive(Clone, Debug, Default)]
+pub struct Queues(BTreeMap<String, Queue>);
+
+#[derive(Clone, Debug)]
+pub(super) struct Queue {
+    partitions: HashMap<(TopicId, PartitionIndex), QueuePartition>,
+    /// Whether a record was finished in the last minute.
+    is_advancing: bool,
+    /// The coordinator, if its disk is too full to store locks and acknowledgements.
+    pub(super) full_broker: Option<BrokerId>,
+}
+
+impl Queues {
+    /// Separates the descriptions from the figures of those groups that are queues.
+    pub(crate) fn split(details: Vec<GroupDetails>) -> (Vec<DescribedGroup>, Self) {
+        let (mut groups, mut queues) = (Vec::new(), BTreeMap::new());
+        for GroupDetails { group, queue, .. } in details {
+            if let Some(figures) = queue {
+                let partitions = figures.iter().map(|it| ((it.topic, it.partition), *it)).collect();
+                let is_advancing = group.commits_per_minute > 0;
+                let queue = Queue { partitions, is_advancing, full_broker: None };
+                queues.insert(group.group.clone(), queue);
+            }
+            groups.push(group);
+        }
+        (groups, Self(queues))
+    }
+
+    pub(super) fn get(&self, group: &str) -> Option<&Queue> {
+        self.0.get(group)
+    }
+
+    /// Whether any queue has unfinished records.
+    pub(crate) fn have_lag(&self) -> bool {
+        self.0.values().any(Queue::has_lag)
+    }
+
+    /// Marks the queues with a lag whose coordinator has a full disk. Sends no request unless one of `brokers` has a full disk.
+    pub(crate) async fn find_full_disks(&mut self, admin: &Admin, brokers: &[DescribedBroker]) {
+        if brokers.iter().all(|broker| full_directories(broker).next().is_none()) {
+            return;
+        }
+        for (name, queue) in self.0.iter_mut().filter(|(_, queue)| queue.has_lag()) {
+            let Ok(coordinator) = admin.find_coordinator(name).await else { continue };
+            let Some(broker) = brokers.iter().find(|it| it.id == coordinator.broker) else {
+                continue;
+            };
+            let full = full_directories(broker).count();
+            // No description names the directory of a shard, so with several disks only a standstill tells.
+            let is_stopped = full > 0 && (full == broker.directories.len() || !queue.is_advancing);
+            queue.full_broker = is_stopped.then_some(broker.id);
+        }
+    }
+}
+
+impl Queue {
+    /// `None` if the lag in the partition is not known.
+    pub(super) fn partition(
+        &self,
+        topic: TopicId,
+        index: PartitionIndex,
+    ) -> Option<&QueuePartition> {
+        self.partitions.get(&(topic, index))
+    }
+
+    pub(super) fn records(&self) -> QueueRecords {
+        self.partitions.values().map(QueueRecords::of).sum()
+    }
+
+    pub(super) const fn is_advancing(&self) -> bool {
+        self.is_advancing
+    }
+
+    fn has_lag(&self) -> bool {
+        self.records() != QueueRecords::default()
+    }
+}

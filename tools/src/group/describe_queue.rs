@@ -1,0 +1,89 @@
+//! `thalweg group describe` for a queue: its workers, its unfinished records by state, and its settings.
+
+use std::time::Duration;
+
+use thalweg_client::DescribedGroup;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::groups::{self, Inspected, Names, QueueSettings, behind, subscribed};
+use thalweg_operations::monitor::{Followed, QueueRecords};
+use thalweg_operations::values::{self, printable};
+
+use crate::console::Console;
+use crate::table::Table;
+
+pub(super) fn print(inspected: &Inspected, console: &mut Console) -> Result<(), Failure> {
+    let Inspected { group, diagnosed, settings } = inspected;
+    let (name, state) = (printable(&group.group), groups::state(group.state));
+    console.heading(&format!("group {name}   {state}   kind queue"))?;
+    if let Some(Ok(settings)) = settings {
+        print_settings(settings, console)?;
+    }
+    console.line("")?;
+    if !group.members.is_empty() {
+        console.table(&members(group))?;
+        console.line("")?;
+    }
+    console.table(&partitions(&diagnosed.partitions))?;
+    Ok(())
+}
+
+fn print_settings(settings: &QueueSettings, console: &mut Console) -> Result<(), Failure> {
+    console.line(&match settings.dead_letter_topic() {
+        Some(topic) => format!("dead letters go to topic {}", printable(topic)),
+        None => "dead records are dropped, because the queue has no dead-letter topic".to_owned(),
+    })?;
+    if settings.changed().next().is_some() {
+        let mut table = Table::new(&["setting", "value"]);
+        for setting in settings.changed() {
+            table.row([setting.key.clone(), setting.value.clone()]);
+        }
+        console.line("")?;
+        console.table(&table)?;
+    }
+    Ok(())
+}
+
+fn members(group: &DescribedGroup) -> Table {
+    let names = Names::of(group);
+    let mut table = Table::new(&["member", "client", "host", "#last heartbeat", "subscribed"]);
+    for it in &group.members {
+        table.row([
+            names.name(&it.member).to_owned(),
+            it.client_name.clone(),
+            it.host.clone(),
+            format!("{} ago", values::age(Duration::from_millis(it.heartbeat_age_ms))),
+            subscribed(&it.subscription),
+        ]);
+    }
+    table
+}
+
+fn partitions(partitions: &[Followed]) -> Table {
+    let mut table = Table::new(&[
+        "topic",
+        "#partition",
+        "#?start",
+        "#?log end",
+        "#ready",
+        "#locked",
+        "#delayed",
+        "#waiting",
+        "#dead",
+        "#behind",
+        "~note",
+    ]);
+    let unknown = || "-".to_owned();
+    let offset = |offset: Option<i64>| offset.map_or_else(unknown, |it| it.to_string());
+    for it in partitions {
+        let topic = if it.topic.is_empty() { "(deleted)" } else { &it.topic };
+        let place = [topic.to_owned(), it.partition.to_string()];
+        let offsets = [it.committed, it.high_watermark].map(offset);
+        let counts = match it.queue {
+            Some(records) => records.counts().map(|count| count.to_string()),
+            None => QueueRecords::STATES.map(|_| unknown()),
+        };
+        let rest = [behind(it.lag_ms.unwrap_or(-1)), it.findings.note()];
+        table.row(place.into_iter().chain(offsets).chain(counts).chain(rest));
+    }
+    table
+}

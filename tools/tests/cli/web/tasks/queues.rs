@@ -1,0 +1,219 @@
+//! The commands and routes of groups, `top`, `find`, the console and the metrics agree on a queue.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use thalweg_client::Verdict;
+use thalweg_harness::ask::describe;
+use thalweg_harness::process::{self, ANY_PORT};
+use thalweg_harness::{Broker, DEADLINE, thalweg, until_blocking};
+use thalweg_protocol::frame::{decode_body, decode_response_header, request_frame};
+use thalweg_protocol::native::{
+    DescribeGroupsRequest, GroupKind, HandshakeRequest, ListGroupsRequest, PREFACE, Purpose,
+    Request, RequestHeader, Tags,
+};
+
+use super::html::{attributes, element, text};
+use super::{Http, line};
+use crate::groups::worker::{DEAD_LETTERS, ORDERED, Worker};
+use crate::transactions::OpenProduce;
+
+const SETTINGS: [&str; 2] = ["groups.lag_interval_ms=20", "groups.offsets_partitions=1"];
+
+/// A broker with the queue `mail` on the topic `events` of one partition.
+fn started(settings: &[(&str, &str)]) -> (TempDir, Broker, Worker) {
+    let folder = tempfile::tempdir().unwrap();
+    let broker = Broker::start_set(&folder.path().join("data"), &SETTINGS, &[]);
+    line(&broker, "topic create events --partitions 1").good();
+    let worker = Worker::create(&broker, "mail", "events", settings);
+    (folder, broker, worker)
+}
+
+/// Waits for this status, with these ready, locked, delayed, waiting and dead records. Returns the description.
+fn await_status(broker: &Broker, status: &str, counts: [u64; 5]) -> Value {
+    let [ready, locked, delayed, waiting, dead] = counts;
+    let records = json!({ "ready": ready, "locked": locked, "delayed": delayed, "waiting": waiting, "dead": dead });
+    until_blocking(status, || {
+        let described = describe(broker, "mail");
+        let is_reached = described["status"] == status && described["queue"] == records;
+        if is_reached { Ok(described) } else { Err(described.to_string()) }
+    })
+}
+
+#[test]
+fn all_tools_show_a_key_that_holds_back_records() {
+    let (_folder, broker, worker) = started(&[ORDERED, DEAD_LETTERS]);
+    let http = Http::of(&broker);
+    worker.publish("events", &["a1", "b1", "a2", "a3"]);
+    await_status(&broker, "no-members", [4, 0, 0, 0, 0]);
+    let receipts = worker.take(&["a1", "b1"]);
+    worker.postpone(&receipts[0]);
+    worker.decide(&receipts[1], Verdict::Accept);
+
+    let described = await_status(&broker, "held-by-key", [0, 0, 1, 2, 0]);
+    let sentence = "2 records are held back by an earlier record of the same key";
+    assert_eq!((&described["kind"], &described["diagnosis"]), (&json!("queue"), &json!(sentence)));
+    assert_eq!(described["partitions"][0]["queue"], described["queue"]);
+    let over_http = http.get("/v1/groups/mail").good().json();
+    for field in ["kind", "status", "queue", "settings", "lag_records"] {
+        assert_eq!(over_http[field], described[field], "{field}");
+    }
+    let listed = http.get("/v1/groups?status=held-by-key").good().json();
+    assert_eq!((&listed[0]["kind"], &listed[0]["lag_records"]), (&json!("queue"), &json!(3)));
+    for (command, parts) in [
+        ("group describe mail", ["dead letters go to topic dead", "share.ordering", sentence]),
+        ("group list", ["mail", "queue", "held-by-key"]),
+        ("top --once --interval 100ms", ["mail", "held-by-key", "1 delayed, 2 waiting"]),
+    ] {
+        let printed = line(&broker, command).good().stdout;
+        assert!(parts.iter().all(|part| printed.contains(part)), "{command}: {printed}");
+    }
+
+    let page = until_blocking("the console has the diagnosis", || {
+        Some(http.get("/groups/mail").good().text()).filter(|page| page.contains(sentence))
+    });
+    assert!(text(&page, "queue-records").contains("Delayed1 Waiting2 "), "{page}");
+    assert!(text(&page, "settings").contains("share.orderingkey"), "{page}");
+    assert_eq!(attributes(element(&page, "dead-letters"), "href"), ["/topics/dead"]);
+    assert_eq!(attributes(element(&page, "next-record"), "href"), ["/topics/events/0/0?seek=next"]);
+}
+
+#[test]
+fn find_says_what_a_queue_may_have_passed() {
+    let (_folder, broker, worker) = started(&[]);
+    worker.publish("events", &["a1", "b1", "c1"]);
+    let receipts = worker.take(&["a1", "b1", "c1"]);
+    worker.decide(&receipts[0], Verdict::Accept);
+    worker.decide(&receipts[2], Verdict::Accept);
+    worker.publish("events", &["d1"]);
+    for (key, verb) in [("a", "has passed"), ("c", "may have passed"), ("d", "has not passed")] {
+        let printed = line(&broker, &format!("find events --key {key}")).good().stdout;
+        assert!(printed.contains(&format!("mail {verb} it (committed 1)")), "{printed}");
+    }
+    let page = Http::of(&broker).get("/topics/events/0/2").good().text();
+    assert!(text(&page, "record-groups").contains("maybe"), "{page}");
+}
+
+/// The alerts take a group without commits for stuck.
+#[test]
+fn finished_record_counts_as_a_commit() {
+    let (_folder, broker, worker) = started(&[]);
+    worker.publish("events", &["a1", "b1"]);
+    let receipts = worker.take(&["a1", "b1"]);
+    worker.postpone(&receipts[0]);
+    worker.decide(&receipts[1], Verdict::Accept);
+    let described = await_status(&broker, "retrying", [0, 0, 1, 0, 0]);
+    assert_eq!(described["partitions"][0]["committed"], 0);
+    // The first commit is the creation. Locks and releases do not count.
+    let wanted = "thalweg_group_committed_offsets_total{group=\"mail\"} 2";
+    until_blocking(wanted, || broker.get("/metrics").1.lines().any(|line| line == wanted));
+}
+
+#[test]
+fn missing_dead_letter_topic_is_reported() {
+    let (_folder, broker, worker) = started(&[DEAD_LETTERS]);
+    worker.publish("events", &["a1"]);
+    worker.decide(&worker.take(&["a1"])[0], Verdict::Reject);
+    await_status(&broker, "unwritten-letters", [0, 0, 0, 0, 1]);
+    line(&broker, "topic create dead").good();
+    await_status(&broker, "caught-up", [0; 5]);
+}
+
+#[test]
+fn transaction_is_named_beyond_the_start_offset() {
+    let (_folder, broker, worker) = started(&[("share.isolation.level", "read_committed")]);
+    worker.publish("events", &["a1", "b1"]);
+    worker.take(&["a1", "b1"]);
+    let _open = OpenProduce::start(&broker, "batch-job", "held");
+    let described = describe(&broker, "mail");
+    assert_eq!(described["queue"]["waiting"], 1, "{described}");
+    assert_eq!(described["partitions"][0]["transactional_id"], "batch-job", "{described}");
+    assert_ne!(described["status"], "held-by-key");
+}
+
+#[test]
+fn full_disk_of_the_coordinator_is_reported() {
+    let (folder, mut broker, worker) = started(&[]);
+    worker.publish("events", &["a1"]);
+    assert_eq!(broker.stop(), 0);
+    let (mut command, data) = (thalweg(), folder.path().join("data"));
+    process::serve(&mut command, &data, ANY_PORT, ANY_PORT, &["storage.free_bytes_min=1000TiB"]);
+    let broker = Broker::spawn(&mut command, &data);
+    let described = await_status(&broker, "full-disk", [1, 0, 0, 0, 0]);
+    assert!(described["diagnosis"].as_str().unwrap().contains("disk of broker 1"), "{described}");
+    let top = line(&broker, "top --once --interval 100ms").good().stdout;
+    assert!(top.contains("full-disk"), "{top}");
+}
+
+#[test]
+fn queue_is_reset_and_deleted_like_a_group() {
+    let (_folder, broker, worker) = started(&[]);
+    worker.publish("events", &["a1", "b1"]);
+    for receipt in worker.take(&["a1", "b1"]) {
+        worker.decide(&receipt, Verdict::Accept);
+    }
+    let reset = line(&broker, "group reset mail --to-offset 1 --execute").good();
+    assert!(reset.stderr.contains("also those that it has finished"), "{reset:?}");
+    worker.decide(&worker.take(&["b1"])[0], Verdict::Accept);
+
+    let offsets = json!({ "offsets": [{ "topic": "events", "partition": 0, "offset": 0 }] });
+    Http::of(&broker).json("PUT", "/v1/groups/mail/offsets", &offsets).good();
+    worker.take(&["a1", "b1"]);
+
+    let deleted = line(&broker, "group delete mail --yes").good();
+    assert!(deleted.stderr.contains("the settings stay"), "{deleted:?}");
+    line(&broker, "group describe mail").failed(1, &["mail"]);
+}
+
+#[test]
+fn queue_with_members_is_neither_reset_nor_deleted() {
+    let (_folder, broker, worker) = started(&[]);
+    worker.join();
+    assert!(line(&broker, "group describe mail").good().stdout.contains("worker"));
+    line(&broker, "group reset mail --to-earliest --execute").failed(1, &["active members"]);
+    line(&broker, "group delete mail --yes").failed(1, &["member"]);
+}
+
+/// Sends a request in its first version, as the client of release 0.2.0 does.
+fn call_as_released<R: Request>(stream: &mut TcpStream, request: &R) -> R::Response {
+    let (api, tags) = (R::API.number(), Tags::default());
+    let header = RequestHeader { api, version: 0, correlation: 1, timeout_ms: 30_000, tags };
+    for chunk in &request_frame(&header, request) {
+        stream.write_all(chunk).unwrap();
+    }
+    let mut length = [0; 4];
+    stream.read_exact(&mut length).unwrap();
+    let mut frame = vec![0; u32::from_be_bytes(length).try_into().unwrap()];
+    stream.read_exact(&mut frame).unwrap();
+    let (header, body) = decode_response_header(Bytes::from(frame)).unwrap();
+    assert_eq!(header.error, None);
+    decode_body(body.in_version(0)).unwrap()
+}
+
+#[test]
+fn released_client_sees_a_queue_as_a_consumer_group() {
+    let (_folder, broker, worker) = started(&[]);
+    worker.publish("events", &["a1", "b1"]);
+    worker.join();
+    let mut stream = TcpStream::connect(&broker.address).unwrap();
+    stream.set_read_timeout(Some(DEADLINE)).unwrap();
+    stream.write_all(&PREFACE).unwrap();
+    let handshake = HandshakeRequest {
+        client_name: "released".to_owned(),
+        client_version: "0.2.0".to_owned(),
+        purpose: Purpose::Data,
+        features: Vec::new(),
+    };
+    call_as_released(&mut stream, &handshake);
+
+    let listed = call_as_released(&mut stream, &ListGroupsRequest { states: Vec::new() }).groups;
+    let listed: Vec<_> = listed.iter().map(|it| (it.group.as_str(), it.kind, it.members)).collect();
+    assert_eq!(listed, [("mail", GroupKind::Consumer, 1)]);
+    let request = DescribeGroupsRequest { groups: vec!["mail".to_owned()] };
+    let group = call_as_released(&mut stream, &request).groups.remove(0);
+    assert_eq!((group.error, group.kind, group.members.len()), (None, GroupKind::Consumer, 1));
+    assert_eq!(group.offsets[0].partitions[0].lag_records, 2);
+}

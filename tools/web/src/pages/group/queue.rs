@@ -1,0 +1,89 @@
+//! The parts of a group's page that only a queue has: its records by state, its settings, and its dead letters.
+
+use maud::{Markup, html};
+use thalweg_operations::groups::{QueueSetting, QueueSettings};
+use thalweg_operations::monitor::{Group, QueueRecords, short};
+use thalweg_operations::values::count;
+
+use crate::pages::ui::{self, SettingRow, Tone, links};
+
+/// The heading and the meaning of each state, in the order of [`QueueRecords::counts`].
+const STATES: [(&str, &str); 5] = [
+    ("Ready", "A worker can get them now"),
+    ("Locked", "Workers are working on them"),
+    ("Delayed", "They wait for their back-off or their time of delivery"),
+    ("Waiting", "They are behind an earlier record of their key, or behind an open transaction"),
+    ("Dead", "Their dead letters are not written yet"),
+];
+
+pub(super) fn stats(group: &Group, records: QueueRecords) -> Markup {
+    let states = STATES.into_iter().zip(records.counts());
+    // Eight figures in a row have no room for all digits of millions.
+    let figure = |count: u64| short(count.try_into().unwrap_or(i64::MAX));
+    let mut stats: Vec<_> = states.map(|((label, _), count)| (label, figure(count))).collect();
+    stats.extend([
+        ("Behind", ui::age(group.age_ms())),
+        ("Finished", format!("{} /s", ui::rate(group.read_per_second))),
+        ("Members", group.members.len().to_string()),
+    ]);
+    html! { div #queue-records { (ui::stats(&stats)) } }
+}
+
+/// A phone shows only the first state. The figures of the whole queue have the others.
+pub(super) fn state_headings() -> Markup {
+    html! {
+        @for (index, (label, meaning)) in STATES.into_iter().enumerate() {
+            th.num.wide[index > 0] title=(meaning) { (label) }
+        }
+    }
+}
+
+pub(super) fn state_cells(records: Option<QueueRecords>) -> Markup {
+    let counts = records.map_or([None; 5], |it| it.counts().map(|count| count.try_into().ok()));
+    html! {
+        @for (index, count) in counts.into_iter().enumerate() {
+            td.num.wide[index > 0].dim[count == Some(0)] { (ui::number(count)) }
+        }
+    }
+}
+
+pub(super) fn dead_letters_button(settings: &QueueSettings) -> Markup {
+    html! {
+        @if let Some(topic) = settings.dead_letter_topic() {
+            a #dead-letters .button href=(links::topic(topic)) { "Dead letters" }
+        }
+    }
+}
+
+pub(super) fn settings(settings: Result<&QueueSettings, &String>) -> Markup {
+    let settings = match settings {
+        Ok(settings) => settings,
+        Err(reason) => return ui::notice(Tone::Unknown, &ui::prose(reason)),
+    };
+    let defaults: Vec<_> = settings.0.iter().filter(|it| it.is_default()).collect();
+    html! {
+        div.stack {
+            @if settings.dead_letter_topic().is_none() {
+                (ui::notice(Tone::Plain, &html! { "The queue has no dead-letter topic, so it drops records that are rejected or out of attempts." }))
+            }
+            @if settings.changed().next().is_some() {
+                (ui::settings_table("settings", settings.changed().map(row)))
+            }
+            details #defaults .panel {
+                summary { (count(defaults.len(), "setting")) " with the default value" }
+                (ui::settings_table("default-settings", defaults.iter().copied().map(row)))
+            }
+            p.dim { (ui::prose("`thalweg queue alter` changes the settings.")) }
+        }
+    }
+}
+
+fn row(setting: &QueueSetting) -> SettingRow<'_> {
+    SettingRow {
+        key: &setting.key,
+        value: setting.value.clone(),
+        source: setting.source,
+        doc: &setting.doc,
+        is_changed: !setting.is_default(),
+    }
+}
