@@ -75,14 +75,7 @@ impl CreateArgs {
 
         // After the groups were read: a transaction whose offsets are in the backup is decided by now.
         unfinished_commits.extend(runtime.block_on(await_markers(&admin, self.connect.timeout))?);
-        unfinished_commits.sort();
-        unfinished_commits.dedup();
-        if !unfinished_commits.is_empty() {
-            console.note(&format!(
-                "warning: the backup may have only a part of the last commit of {}, whose markers were not written in time",
-                first_names(&unfinished_commits)
-            ));
-        }
+        warn(unfinished_commits, &inventory, console);
 
         let sources = sources(&inventory, former);
         let log_starts = sources.iter().map(|it| (it.at(), it.described.log_start.get())).collect();
@@ -131,6 +124,25 @@ impl CreateArgs {
             self.folder.display(),
             former.cluster
         )))
+    }
+}
+
+/// Names the parts that the backup will lack.
+fn warn(mut unfinished_commits: Vec<String>, inventory: &Inventory, console: &mut Console) {
+    unfinished_commits.sort();
+    unfinished_commits.dedup();
+    if !unfinished_commits.is_empty() {
+        console.note(&format!(
+            "warning: the backup may have only a part of the last commit of {}, whose markers were not written in time",
+            first_names(&unfinished_commits)
+        ));
+    }
+    let missing = inventory.missing_dead_letter_topics();
+    if !missing.is_empty() {
+        console.note(&format!(
+            "warning: the backup has queues without their dead-letter topics, which must be created after a restore: {}",
+            first_names(&missing)
+        ));
     }
 }
 

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use thalweg_broker::cluster::{ClusterSettings, ExportedAccess, TopicSettings};
+use thalweg_broker::config::DEAD_LETTER_TOPIC;
 use thalweg_client::{
     Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
-    ErrorCode, Offset, TopicId, TopicName,
+    ErrorCode, GroupDetails, Offset, TopicId, TopicName,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::printable;
 
-use super::manifest::{Group, GroupOffset, Topic};
+use super::manifest::{Group, GroupOffset, Queue, Topic};
 
 /// The number of groups that are described at a time, which limits the size of responses.
 const GROUPS_AT_ONCE: usize = 100;
@@ -29,13 +30,38 @@ impl Inventory {
     ///
     /// The groups come before the topics and their records, so that no offset lies beyond the records of the backup.
     pub(super) async fn take(admin: &Admin, names: &[TopicName]) -> Result<Self, Failure> {
-        let groups = describe_groups(admin).await?;
+        let described = describe_groups(admin).await?;
         let topics = describe_topics(admin, names).await?;
         let topics = topics.into_iter().map(|it| Ok((topic(&it)?, it)));
         let topics: Vec<_> = topics.collect::<Result<_, Failure>>()?;
-        let names = topics.iter().map(|(topic, _)| (topic.id, &topic.name)).collect();
-        let groups = groups.into_iter().filter_map(|it| group(it, &names)).collect();
+        let copied = topics.iter().map(|(topic, _)| (topic.id, &topic.name)).collect();
+        let mut groups = Vec::new();
+        for GroupDetails { group, queue, .. } in described {
+            let name = group.group.clone();
+            let offsets = offsets(group, &copied);
+            // A queue that has not begun still has its kind and its settings.
+            if offsets.is_empty() && (queue.is_none() || !names.is_empty()) {
+                continue;
+            }
+            let queue =
+                if queue.is_some() { Some(describe_queue(admin, &name).await?) } else { None };
+            groups.push(Group { name, offsets, queue });
+        }
         Ok(Self { topics, groups, settings: describe_settings(admin).await? })
+    }
+
+    /// The dead-letter topics of the queues that this run does not copy.
+    pub(super) fn missing_dead_letter_topics(&self) -> Vec<String> {
+        let queues = self.groups.iter().filter_map(|group| group.queue.as_ref());
+        let mut missing: BTreeSet<&str> = queues
+            .filter_map(|it| it.settings.get(DEAD_LETTER_TOPIC))
+            .map(String::as_str)
+            .collect();
+        missing.remove("");
+        for (topic, _) in &self.topics {
+            missing.remove(topic.name.as_str());
+        }
+        missing.into_iter().map(str::to_owned).collect()
     }
 
     /// Those of the `former` groups that are missing because this user may not see them. The others were deleted, or have expired.
@@ -85,7 +111,7 @@ async fn describe_settings(admin: &Admin) -> Result<Option<BTreeMap<String, Stri
     Ok(Some(settings.into_iter().filter_map(|it| Some((it.key, it.value?))).collect()))
 }
 
-async fn describe_groups(admin: &Admin) -> Result<Vec<DescribedGroup>, Failure> {
+async fn describe_groups(admin: &Admin) -> Result<Vec<GroupDetails>, Failure> {
     let listing = admin.list_groups(&[]).await?;
     if let Some(missing) = listing.missing.first() {
         let reason = &missing.error.message;
@@ -94,9 +120,10 @@ async fn describe_groups(admin: &Admin) -> Result<Vec<DescribedGroup>, Failure> 
     let names: Vec<&str> = listing.groups.iter().map(|it| it.group.as_str()).collect();
     let mut groups = Vec::with_capacity(names.len());
     for names in names.chunks(GROUPS_AT_ONCE) {
-        for group in admin.describe_groups(names).await? {
+        for details in admin.describe_groups_and_queues(names).await? {
+            let group = &details.group;
             match &group.error {
-                None => groups.push(group),
+                None => groups.push(details),
                 // It was deleted after it was listed.
                 Some(error) if error.code == ErrorCode::UnknownGroup => {}
                 Some(error) => {
@@ -107,6 +134,22 @@ async fn describe_groups(admin: &Admin) -> Result<Vec<DescribedGroup>, Failure> 
         }
     }
     Ok(groups)
+}
+
+/// Fails without the settings, because the restored queue would lose its key order and its dead letters.
+async fn describe_queue(admin: &Admin, name: &str) -> Result<Queue, Failure> {
+    let settings = match admin.group_settings(name).await {
+        Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => {
+            return Err(Failure::failed(format!(
+                "this user may not read the settings of queue {}, which needs the right describe-configs\n  \
+                 hint: an admin allows it with `thalweg user grant NAME --monitor`; --topic names the topics to back up",
+                printable(name)
+            )));
+        }
+        settings => settings?,
+    };
+    let changed = settings.into_iter().filter(|it| !it.is_default);
+    Ok(Queue { settings: changed.map(|it| (it.key, it.value)).collect() })
 }
 
 async fn describe_topics(
@@ -156,8 +199,8 @@ fn topic(described: &DescribedTopic) -> Result<Topic, Failure> {
     })
 }
 
-/// The group's offsets in the topics of the backup; `None` if it has none.
-fn group(described: DescribedGroup, topics: &BTreeMap<TopicId, &TopicName>) -> Option<Group> {
+/// The group's offsets in the topics of the backup.
+fn offsets(described: DescribedGroup, topics: &BTreeMap<TopicId, &TopicName>) -> Vec<GroupOffset> {
     let mut offsets = Vec::new();
     for of_topic in described.offsets {
         let Some(name) = topics.get(&of_topic.topic) else { continue };
@@ -171,5 +214,5 @@ fn group(described: DescribedGroup, topics: &BTreeMap<TopicId, &TopicName>) -> O
             commit_time: it.commit_time.get(),
         }));
     }
-    (!offsets.is_empty()).then_some(Group { name: described.group, offsets })
+    offsets
 }

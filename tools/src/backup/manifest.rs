@@ -9,8 +9,11 @@ use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
 
-/// The version of the format of backups.
-const FORMAT: u32 = 1;
+/// The format of a backup without queues, which every release reads.
+const FIRST_FORMAT: u32 = 1;
+
+/// The format with queues. Earlier releases refuse it, since they would restore a queue as a consumer group.
+const QUEUES_FORMAT: u32 = 2;
 
 /// Ends the message about a manifest that is damaged or lost.
 pub(super) const REPLACE_HINT: &str =
@@ -92,7 +95,16 @@ pub(super) struct Segment {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Group {
     pub(super) name: String,
+    /// For a queue, these are its start offsets.
     pub(super) offsets: Vec<GroupOffset>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) queue: Option<Queue>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Queue {
+    /// The settings that were set for the queue.
+    pub(super) settings: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -113,7 +125,8 @@ pub(super) struct AccessFile {
 
 impl Manifest {
     pub(super) fn encode(&self) -> String {
-        let envelope = Envelope { format: FORMAT, crc32c: self.checksum(), backup: self };
+        let format = if self.queues().next().is_some() { QUEUES_FORMAT } else { FIRST_FORMAT };
+        let envelope = Envelope { format, crc32c: self.checksum(), backup: self };
         serde_json::to_string_pretty(&envelope).expect("all keys are texts") + "\n"
     }
 
@@ -124,9 +137,9 @@ impl Manifest {
             format!("is damaged, or no manifest of a backup: {error}{REPLACE_HINT}")
         };
         let Version { format } = serde_json::from_str(text).map_err(damaged)?;
-        if format != FORMAT {
+        if !(FIRST_FORMAT..=QUEUES_FORMAT).contains(&format) {
             return Err(format!(
-                "has format {format}, and this release reads format {FORMAT}: use the release that wrote the backup"
+                "has format {format}, and this release reads the formats {FIRST_FORMAT} to {QUEUES_FORMAT}: use the release that wrote the backup"
             ));
         }
         let Envelope::<Self> { crc32c, backup, .. } =
@@ -145,6 +158,11 @@ impl Manifest {
 
     fn checksum(&self) -> u32 {
         crc_fast::crc32_iscsi(&serde_json::to_vec(self).expect("all keys are texts"))
+    }
+
+    /// The groups that are queues, with their names.
+    pub(super) fn queues(&self) -> impl Iterator<Item = (&str, &Queue)> {
+        self.groups.iter().filter_map(|group| Some((group.name.as_str(), group.queue.as_ref()?)))
     }
 
     pub(super) fn partitions(&self) -> impl Iterator<Item = (&Topic, TopicPartition, &Partition)> {

@@ -52,8 +52,12 @@ impl RestoreArgs {
         let topics: BTreeMap<_, _> =
             manifest.topics.iter().map(|it| (it.id, restored(it))).collect();
 
-        let restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))
+        let mut restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))
             .map_err(|error| failure(&error))?;
+        for (name, queue) in manifest.queues() {
+            restoration.add_queue(name);
+            restoration.add_group_settings(name, queue.settings.clone());
+        }
         let progress = Progress::new(manifest.bytes(), console);
         let partitions: Vec<_> = manifest.partitions().collect();
         let logs = progress.each(&partitions, |(_, at, partition)| {

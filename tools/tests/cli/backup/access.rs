@@ -62,6 +62,20 @@ fn other_users_back_up_only_what_they_may_read() {
 }
 
 #[test]
+fn queue_is_not_backed_up_without_its_settings() {
+    let secured = Secured::start();
+    secured.run("topic create orders").good();
+    secured.run("queue create billing --topic orders --ordered").good();
+    secured.add("billing", "--read orders");
+    let described = secured.run_as("billing", "group describe billing").good();
+    assert!(described.stderr.contains("the settings are not known"), "{described:?}");
+    let create = "backup create backup --without-users";
+    secured.run_as("billing", create).failed(1, &["settings of queue billing", "--monitor"]);
+    secured.run("user grant billing --monitor").good();
+    secured.run_as("billing", &format!("{create} --topic orders")).good();
+}
+
+#[test]
 #[ignore = "slow: runs real processes"]
 fn user_with_fewer_rights_drops_no_group_and_no_setting() {
     let secured = Secured::start();

@@ -1,12 +1,15 @@
-//! The backup in `tools/tests/golden/backup/` pins the format: every release must restore it.
+//! The backups in `tools/tests/golden/` pin the formats: every later release must restore them.
 
 use std::path::Path;
 
+use thalweg_harness::ask::describe;
 use thalweg_harness::{Broker, run, thalweg};
 
 use super::{files, restore};
+use crate::groups::worker::{Worker, settings};
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup");
+const WITH_QUEUES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-queues");
 
 #[test]
 fn golden_backup_is_restored() {
@@ -25,4 +28,17 @@ fn golden_backup_is_restored() {
     assert_eq!(read(&[]), "1 two\n2 three\n");
     assert_eq!(read(&["--group", "readers"]), "2 three\n");
     assert!(broker.run(&["cluster", "set"]).good().stdout.contains("90s"));
+}
+
+#[test]
+fn golden_backup_with_a_queue_is_restored() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    restore(Path::new(WITH_QUEUES), &data).good();
+
+    let broker = Broker::start(&data);
+    assert_eq!(describe(&broker, "readers")["kind"], "consumer");
+    let expected = ["share.delivery.count.limit=9", "share.ordering=key"];
+    assert_eq!(settings(&describe(&broker, "mail")), expected);
+    Worker::of(&broker, "mail").take(&["three"]);
 }

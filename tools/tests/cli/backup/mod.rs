@@ -3,6 +3,7 @@
 
 mod access;
 mod format;
+mod queues;
 mod refusals;
 mod resuming;
 mod round_trip;
