@@ -1,12 +1,18 @@
 //! Every way in which the product reads records. Each reader reports its records, and all else that it has said.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use thalweg_client::{Isolation, Offset, PartitionIndex, RecordFilter, StartAt, TimestampMs};
+use thalweg_client::{
+    Acknowledgement, Isolation, NewQueue, Offset, PartitionIndex, RecordFilter, StartAt,
+    TimestampMs, Verdict,
+};
+use thalweg_harness::ask::describe;
 use thalweg_harness::kafka::Connection;
+use thalweg_harness::until_blocking;
 use thalweg_protocol::AbortedTransaction;
 use thalweg_protocol::batch::{AbortFilter, BatchReader};
 use thalweg_protocol::kafka::ErrorCode;
@@ -43,10 +49,11 @@ pub enum Reach {
 
 pub type Read = fn(&Site, &Topic, Days) -> Seen;
 
-pub const READERS: [(&str, Reach, Read); 14] = [
+pub const READERS: [(&str, Reach, Read); 15] = [
     ("the Rust consumer", Reach::UntilDamage, rust_consumer),
     ("the Rust search", Reach::All, rust_search),
     ("Kafka's fetch", Reach::WholeUntilDamage, kafka_fetch),
+    ("a queue", Reach::WholeUntilDamage, queue),
     ("consume", Reach::UntilDamage, |site, topic, days| command(site, "consume", topic, days, "")),
     ("consume --last", Reach::WholeOrNothing, |site, topic, days| {
         command(site, "consume", topic, days, "--last 99")
@@ -208,6 +215,34 @@ fn kafka_fetch(site: &Site, topic: &Topic, _: Days) -> Seen {
         }
     });
     seen
+}
+
+/// Accepts records in key order, until the queue reports an error or its description has no ready record.
+fn queue(site: &Site, topic: &Topic, _: Days) -> Seen {
+    let (client, name, mut seen) =
+        (site.client(), format!("queue-{}", topic.name), Seen::default());
+    let new = NewQueue::new(&name).topic(topic.name).setting("share.ordering", "key");
+    let new = new.setting("share.isolation.level", "read_committed");
+    site.runtime.block_on(client.admin().create_queue(new)).unwrap();
+    let queue = client.queue(&name);
+    let words = until_blocking("the queue has no ready record", || {
+        let deliveries = match site.runtime.block_on(queue.receive(100, Duration::ZERO)) {
+            Ok(deliveries) => deliveries,
+            Err(error) => return Some(error.to_string()),
+        };
+        for delivery in &deliveries {
+            let (record, accept) =
+                (&delivery.record, Acknowledgement::new(&delivery.receipt, Verdict::Accept));
+            seen.add(record.offset, record.key.as_deref(), record.value.as_deref());
+            site.runtime.block_on(queue.acknowledge([accept])).remove(0).unwrap();
+        }
+        let described = describe(&site.broker, &name);
+        if described["partitions"][0]["is_held"] == true {
+            return Some("open transaction".to_owned());
+        }
+        (described["lag_records"] == 0).then(String::new)
+    });
+    Seen { words, ..seen }
 }
 
 fn command(site: &Site, name: &str, topic: &Topic, days: Days, options: &str) -> Seen {
