@@ -782,6 +782,62 @@ tests:
               summary: 'Group mail on one has members and does not get on.'
               description: '507 records wait, and nothing was committed for 10 minutes.'
 
+  - name: ThalwegGroupStuck is silent for a queue without ready records
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+        values: '500x30'
+      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
+        values: '7x30'
+      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
+        values: '2x30'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
+        values: '0x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupStuck
+        exp_alerts: []
+
+  - name: ThalwegGroupStuck is silent for a queue that finishes records
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+        values: '500x30'
+      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
+        values: '7+3x30'
+      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
+        values: '2x30'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
+        values: '400x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupStuck
+        exp_alerts: []
+
+  - name: ThalwegGroupStuck rings for a queue with ready records
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+        values: '500x30'
+      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
+        values: '7x30'
+      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
+        values: '2x30'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
+        values: '400x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegGroupStuck
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              group: mail
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Group mail on one has members and does not get on.'
+              description: '500 records wait, and nothing was committed for 10 minutes.'
+
   - name: ThalwegGroupLagGrows is silent
     interval: 1m
     input_series:
@@ -834,6 +890,47 @@ tests:
             exp_annotations:
               summary: 'Group mail on one falls further and further behind in orders.'
               description: 'Its next record is 45m 0s old.'
+
+  - name: ThalwegGroupLagGrows is silent for the delayed records of a queue
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+        values: '0+60x40'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
+        values: '0x40'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="delayed"}'
+        values: '1x40'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="waiting"}'
+        values: '0x40'
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: ThalwegGroupLagGrows
+        exp_alerts: []
+
+  - name: ThalwegGroupLagGrows rings for records behind a key
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+        values: '0+60x40'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
+        values: '0x40'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="delayed"}'
+        values: '1x40'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="waiting"}'
+        values: '9x40'
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: ThalwegGroupLagGrows
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              group: mail
+              topic: orders
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Group mail on one falls further and further behind in orders.'
+              description: 'Its next record is 40m 0s old.'
 
   - name: ThalwegGroupMissedRecords is silent
     interval: 1m
@@ -919,6 +1016,22 @@ tests:
         alertname: ThalwegGroupAbandoned
         exp_alerts: []
 
+  - name: ThalwegGroupAbandoned is silent for a queue without ready records
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+        values: '0+10x40'
+      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
+        values: '7x40'
+      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
+        values: '0x40'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
+        values: '0x40'
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: ThalwegGroupAbandoned
+        exp_alerts: []
+
   - name: ThalwegGroupAbandoned rings
     interval: 1m
     input_series:
@@ -942,6 +1055,60 @@ tests:
             exp_annotations:
               summary: 'Group mail on one has no members, and records pile up.'
               description: '150 came in 15 minutes.'
+
+  - name: ThalwegQueueLostRecords is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_lost_records_total{job="thalweg",instance="one"}'
+        values: '40x90'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegQueueLostRecords
+        exp_alerts: []
+
+  - name: ThalwegQueueLostRecords rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_lost_records_total{job="thalweg",instance="one"}'
+        values: '0x80 40x10'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegQueueLostRecords
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Records on one were deleted before a queue had finished them.'
+              description: 'No worker will get them. Compare the retention of the topics with the age of the oldest unfinished records.'
+
+  - name: ThalwegDeadLettersFail is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_dead_letter_failures_total{job="thalweg",instance="one"}'
+        values: '0x20 3x10'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegDeadLettersFail
+        exp_alerts: []
+
+  - name: ThalwegDeadLettersFail rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_dead_letter_failures_total{job="thalweg",instance="one"}'
+        values: '0+30x20'
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ThalwegDeadLettersFail
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one cannot write dead letters.'
+              description: 'Their records hold up their keys. The log of the broker names the queue and the reason.'
 
   - name: ThalwegGroupShardNotLoaded is silent
     interval: 1m

@@ -316,7 +316,8 @@ groups:
   - name: thalweg groups
     rules:
       - alert: ThalwegGroupStuck
-        expr: '(sum by (job, instance, group) (thalweg_group_lag_records) > 0) and on (job, instance, group) (increase(thalweg_group_committed_offsets_total[10m]) == 0) and on (job, instance, group) (thalweg_group_members > 0) unless on (job, instance, group) (thalweg_group_held_records >= on (job, instance, group) sum by (job, instance, group) (thalweg_group_lag_records))'
+        # A queue counts a commit whenever it finishes records. It can be stuck only with records that a worker may get.
+        expr: '(sum by (job, instance, group) (thalweg_group_lag_records) > 0) and on (job, instance, group) (increase(thalweg_group_committed_offsets_total[10m]) == 0) and on (job, instance, group) (thalweg_group_members > 0) unless on (job, instance, group) (thalweg_group_held_records >= on (job, instance, group) sum by (job, instance, group) (thalweg_group_lag_records)) unless on (job, instance, group) (thalweg_queue_records{state="ready"} == 0)'
         for: 10m
         labels:
           severity: page
@@ -325,7 +326,8 @@ groups:
           description: '{{ $value }} records wait, and nothing was committed for 10 minutes.'
 
       - alert: ThalwegGroupLagGrows
-        expr: 'max by (job, instance, group, topic) (thalweg_group_lag_seconds and deriv(thalweg_group_lag_seconds[15m]) > 0.05) > 300'
+        # Delayed and locked records of a queue age by design.
+        expr: 'max by (job, instance, group, topic) (thalweg_group_lag_seconds and deriv(thalweg_group_lag_seconds[15m]) > 0.05) > 300 unless on (job, instance, group) (sum by (job, instance, group) (thalweg_queue_records{state=~"ready|waiting"}) == 0)'
         for: 15m
         labels:
           severity: ticket
@@ -334,7 +336,7 @@ groups:
           description: 'Its next record is {{ $value | humanizeDuration }} old.'
 
       - alert: ThalwegGroupAbandoned
-        expr: '(sum by (job, instance, group) (delta(thalweg_group_lag_records[15m])) > 0) and on (job, instance, group) (increase(thalweg_group_committed_offsets_total[15m]) == 0) and on (job, instance, group) (thalweg_group_members == 0)'
+        expr: '(sum by (job, instance, group) (delta(thalweg_group_lag_records[15m])) > 0) and on (job, instance, group) (increase(thalweg_group_committed_offsets_total[15m]) == 0) and on (job, instance, group) (thalweg_group_members == 0) unless on (job, instance, group) (thalweg_queue_records{state="ready"} == 0)'
         for: 15m
         labels:
           severity: ticket
@@ -360,6 +362,24 @@ groups:
         annotations:
           summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has committed offsets beyond the end of the log.'
           description: 'It may skip new records in {{ $value }} of its partitions.'
+
+      - alert: ThalwegQueueLostRecords
+        expr: 'increase(thalweg_queue_lost_records_total[1h]) > 0'
+        for: 1m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Records on {{ $labels.instance }} were deleted before a queue had finished them.'
+          description: 'No worker will get them. Compare the retention of the topics with the age of the oldest unfinished records.'
+
+      - alert: ThalwegDeadLettersFail
+        expr: 'increase(thalweg_queue_dead_letter_failures_total[5m]) > 0'
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Broker {{ $labels.instance }} cannot write dead letters.'
+          description: 'Their records hold up their keys. The log of the broker names the queue and the reason.'
 
       - alert: ThalwegTransactionHoldsReaders
         expr: 'max by (job, topic) ((thalweg_partition_high_watermark_offset - thalweg_partition_last_stable_offset > 0) and (changes(thalweg_partition_last_stable_offset[5m]) == 0))'

@@ -91,8 +91,14 @@ async fn every_query_of_the_dashboard_is_answered(prometheus: &Prometheus) {
     for query in queries {
         let asked = query.replace("$__rate_interval", "5s").replace("$instance", ".*");
         let answered = || !prometheus.query(&asked).is_empty();
-        // This broker has neither replication lag nor a certificate, and error counters only exist after an error.
-        let may_be_empty = ["changes(", "_replication_lag_", "_certificate_", "_errors_total"];
+        // This broker has no replication lag, certificate or queue, and error counters only exist after an error.
+        let may_be_empty = [
+            "changes(",
+            "_replication_lag_",
+            "_certificate_",
+            "thalweg_queue_records",
+            "_errors_total",
+        ];
         until(&query, || answered() || may_be_empty.iter().any(|it| query.contains(it))).await;
     }
 }
