@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use thalweg_groups::{Basis, Save};
-use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_protocol::Offset;
 
 use crate::backlog::Backlog;
 use crate::context::QueueContext;
@@ -73,6 +73,7 @@ impl Saver {
             (self.snapshot_bytes, self.deltas_bytes) = (entries.len(), 0);
         }
         (self.newest, self.made) = (Some((slot, end)), self.made + 1);
+        // If that record is deleted, this leader's epoch still shows where a later leader has replaced the log.
         let end_epoch = context.logs.epoch_at(share.at, end.plus(-1));
         Save {
             id,
@@ -80,7 +81,7 @@ impl Saver {
             leader_epoch: share.leader_epoch,
             slot,
             start,
-            end_epoch: end_epoch.unwrap_or(LeaderEpoch::UNCHECKED),
+            end_epoch: end_epoch.unwrap_or(share.leader_epoch),
             lock_ms: u32::try_from(lock.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX),
             progress: backlog.progress(),
             entries: entries.into(),

@@ -30,7 +30,7 @@ pub struct Save {
     /// 0 for a snapshot of all entries, otherwise the number of a delta since that snapshot.
     pub slot: u8,
     pub start: Offset,
-    /// The leader epoch of the record before the scanned end, or -1.
+    /// The leader epoch of the record before the scanned end; without that record, the epoch of the sender.
     pub end_epoch: LeaderEpoch,
     /// No lock lasts longer than this after the save was sent.
     pub lock_ms: u32,
