@@ -12,7 +12,7 @@ use thalweg_protocol::{
 use thalweg_queues::{Chunk, Letter, Letters, Read, ShareId};
 use tokio::sync::Semaphore;
 
-use super::logs::{api_error, read_request};
+use super::logs::{api_error, read_for_queue};
 use crate::base::ReadPool;
 use crate::coordinator::calls::Calls;
 use crate::coordinator::error::CoordinatorError;
@@ -53,14 +53,8 @@ impl Executor {
 
     pub(super) async fn read(&self, id: ShareId, read: Read) -> Result<Chunk, ApiError> {
         let (table, from) = (Arc::clone(&self.options().table), read.from);
-        let request = read_request(id.leader_epoch, read.isolation, from, read.bytes_max);
         let read = move || {
-            let fetched = table.ask(id.at, |partition| partition.fetch(&request));
-            let mut fetched = fetched.map_err(|error| api_error(&error))?;
-            let aborted = std::mem::take(&mut fetched.aborted);
-            // The records lie in a map, which only the kernel may touch.
-            let copied = fetched.into_records().to_bytes();
-            let batches = copied.map_err(|error| ApiError::new(error.code(), error.to_string()))?;
+            let (batches, aborted) = read_for_queue(&table, id, read)?;
             let small = Chunk::decode(from, batches.clone(), &aborted, SMALL_BYTES_MAX);
             Ok::<_, ApiError>(small.map_err(|_| (batches, aborted)))
         };

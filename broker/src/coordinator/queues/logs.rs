@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use thalweg_protocol::native::ApiError;
-use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, TopicPartition};
-use thalweg_queues::{LogFacts, Logs};
+use thalweg_protocol::{
+    AbortedTransaction, ErrorCode, Isolation, LeaderEpoch, Offset, TopicPartition,
+};
+use thalweg_queues::{LogFacts, Logs, Read, ShareId};
 
 use crate::cluster::Image;
 use crate::partition::{Partition, PartitionError, ReadFrom, ReadRequest, Table};
 
-pub(super) struct LedLogs<'a> {
-    pub(super) table: &'a Table,
-    pub(super) image: &'a Image,
-    pub(super) isolation: Isolation,
+pub struct LedLogs<'a> {
+    pub table: &'a Table,
+    pub image: &'a Image,
+    pub isolation: Isolation,
 }
 
 impl Logs for LedLogs<'_> {
@@ -53,8 +56,24 @@ impl Logs for LedLogs<'_> {
     }
 }
 
+/// The batches for a read of a queue, with their aborted transactions. May wait for the disk.
+pub fn read_for_queue(
+    table: &Table,
+    id: ShareId,
+    read: Read,
+) -> Result<(Bytes, Vec<AbortedTransaction>), ApiError> {
+    let request = read_request(id.leader_epoch, read.isolation, read.from, read.bytes_max);
+    let fetched = table.ask(id.at, |partition| partition.fetch(&request));
+    let mut fetched = fetched.map_err(|error| api_error(&error))?;
+    let aborted = std::mem::take(&mut fetched.aborted);
+    // The records lie in a map, which only the kernel may touch.
+    let copied = fetched.into_records().to_bytes();
+    let batches = copied.map_err(|error| ApiError::new(error.code(), error.to_string()))?;
+    Ok((batches, aborted))
+}
+
 /// A request without bytes reads nothing, and so never waits for the disk.
-pub(super) const fn read_request(
+const fn read_request(
     leader_epoch: LeaderEpoch,
     isolation: Isolation,
     offset: Offset,

@@ -9,3 +9,4 @@ mod logs;
 mod worker;
 
 pub(crate) use handle::Queues;
+pub use logs::{LedLogs, read_for_queue};
