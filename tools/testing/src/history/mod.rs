@@ -31,6 +31,7 @@
 //! A [`Journal`] records the operations of running clients. [`check_strictly`] has more rules for logs from which nothing is
 //! removed, and [`coverage()`] tells which records a group has read more than once. [`check_transactions`] also finds reads of
 //! aborted or open transactions, torn and lost transactions, and output that does not match the committed input offsets.
+//! [`check_queue`] judges what the workers of a queue have seen.
 //!
 //! Each operation is looked at a fixed number of times, so that millions of them take seconds.
 
@@ -42,6 +43,7 @@ mod coverage;
 mod journal;
 mod log;
 mod operation;
+mod queues;
 mod readers;
 mod records;
 mod strict;
@@ -54,5 +56,9 @@ pub use check::{check, check_strictly};
 pub use coverage::{Coverage, Overlap, coverage};
 pub use journal::{Journal, OpenTransaction, Sending};
 pub use operation::{Action, Operation, Outcome, Reader, RecordId, TopicPartition};
+pub use queues::{
+    Attempt, DeadLetter, QueueAnomaly, QueueHistory, QueuedRecord, RecordAt, RecordState,
+    SentVerdict, check_queue,
+};
 pub use strict::{Violation, ViolationKind, assert_none};
 pub use transactions::{CommitRequest, Input, Transaction, TransactionAnomaly, check_transactions};
