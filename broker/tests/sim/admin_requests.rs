@@ -38,6 +38,9 @@ impl World {
         let replicas = process.and_then(|process| process.replicas.as_ref()).unwrap();
         let mut deleted = false;
         for partition in replicas.table.online() {
+            if self.is_kept_for_queue(partition.at()) {
+                continue;
+            }
             let end = self.deletable_end(partition.at()).unwrap_or(partition.high_watermark());
             let before = Offset::new(self.rng.i64(0..=end.get()));
             // Only a leader accepts the request. On a full disk it may delete the records and then fail to store the new log

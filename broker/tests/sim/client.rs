@@ -10,6 +10,7 @@ use crate::consumer::Consumer;
 use crate::machine::node_of;
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing};
 use crate::producer::Producer;
+use crate::queues::Worker;
 use crate::transactions::{CommittedReader, Copier};
 
 /// Time without an answer after which another broker is asked.
@@ -47,6 +48,11 @@ impl Leaders {
         let known = self.known.get(&at).copied();
         self.wanted = known.is_none().then_some(at);
         known
+    }
+
+    /// The cached leader, without a lookup.
+    pub fn known(&self, at: TopicPartition) -> Option<BrokerId> {
+        self.known.get(&at).map(|(leader, _)| *leader)
     }
 
     pub fn forget(&mut self, at: TopicPartition) {
@@ -89,6 +95,7 @@ pub enum Role {
     Consumer(Consumer),
     Copier(Box<Copier>),
     CommittedReader(CommittedReader),
+    Worker(Box<Worker>),
     /// Keeps the responses to the requests that a script sends.
     Scripted(Vec<(u64, ClientResponse)>),
 }
@@ -111,6 +118,7 @@ impl Client {
             Role::Consumer(consumer) => consumer.run(now, &mut self.leaders, rng),
             Role::Copier(copier) => copier.run(now, &mut self.leaders, rng),
             Role::CommittedReader(reader) => reader.run(now, &mut self.leaders, rng),
+            Role::Worker(worker) => worker.run(now, &mut self.leaders, rng),
             Role::Scripted(_) => Vec::new(),
         };
         requests.extend(self.leaders.run(now, brokers, rng));
@@ -129,6 +137,7 @@ impl Client {
                     Role::Consumer(it) => it.served(number, &served, leaders),
                     Role::Copier(it) => it.served(number, &served, now, leaders, rng),
                     Role::CommittedReader(it) => it.served(number, &served, leaders),
+                    Role::Worker(it) => it.served(number, &served, now, leaders, rng),
                     Role::Scripted(responses) => return responses.push((number, served)),
                 };
                 if !is_handled {
@@ -144,6 +153,7 @@ impl Client {
                         Role::Consumer(consumer) => consumer.disconnected(),
                         Role::Copier(copier) => copier.disconnected(),
                         Role::CommittedReader(reader) => reader.disconnected(),
+                        Role::Worker(worker) => worker.disconnected(),
                         Role::Scripted(_) => {}
                     }
                 }

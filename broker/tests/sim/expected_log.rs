@@ -39,6 +39,8 @@ pub struct ExpectedLog {
     pub leaders: BTreeMap<LeaderEpoch, Address>,
     /// The losses of unclean elections. The last one is the earliest loss of the last election.
     losses: Vec<Loss>,
+    /// Whether an unclean election has brought back records that an earlier election had lost.
+    pub has_regained: bool,
     /// Records below this offset were deleted on purpose.
     pub deleted: usize,
     /// The topic acknowledges unsynced records, or has committed nothing since it became `synced`.
@@ -97,6 +99,7 @@ impl ExpectedLog {
         let epoch_start = records.iter().take_while(is_older).count();
         // The new leader may hold records that an earlier election had lost. Then those that replaced them are lost instead.
         let returned: Vec<Loss> = self.losses.extract_if(.., |loss| loss.is_in(records)).collect();
+        self.has_regained |= !returned.is_empty();
         self.losses.push(Loss { epochs: LeaderEpoch::UNCHECKED..epoch, start: epoch_start });
         let returned = returned.iter().filter(|loss| loss.start < epoch_start);
         let replaced = returned.map(|loss| Loss { epochs: loss.epochs.end..epoch, ..*loss });

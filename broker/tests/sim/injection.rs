@@ -215,6 +215,10 @@ impl World {
         // At most 50 min: with a larger difference the broker would refuse the timestamps of producers.
         self.machines[index].wall_offset_ms = self.rng.i64(-3_000_000..3_000_000);
         self.machines[index].set_wall(self.now);
+        if let Some(queue) = &mut self.queue {
+            let offset_ms = self.machines[index].wall_offset_ms.max(0);
+            queue.wall_offset_ms_max = queue.wall_offset_ms_max.max(Some(offset_ms));
+        }
         true
     }
 

@@ -383,6 +383,11 @@ impl Invariants {
         expected.deleted = expected.deleted.max(usize::try_from(below.get()).unwrap());
     }
 
+    /// `None` until a replica of the partition was checked.
+    pub fn expected(&self, at: TopicPartition) -> Option<&ExpectedLog> {
+        self.expected.get(&at)
+    }
+
     /// The committed records of the partition.
     pub fn committed(&self, at: TopicPartition) -> &[Record] {
         self.expected.get(&at).map_or(&[], |expected| &expected.committed)

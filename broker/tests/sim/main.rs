@@ -7,7 +7,7 @@
 //! record must be present on all replicas, once and in order.
 //!
 //! The tests are in `random`, `rare` and `defects`. Some histories also move replicas (`moves`),
-//! run coordinators (`transactions`), or do both.
+//! run coordinators (`transactions`), run a queue (`queues`), or combine these.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -38,6 +38,7 @@ mod network;
 mod observed_log;
 mod operator;
 mod producer;
+mod queues;
 mod quorum;
 mod random;
 mod rare;

@@ -9,6 +9,7 @@ use thalweg_broker::replication::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaSynced,
 };
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use thalweg_queues::{self as queues, Letters};
 
 use crate::transactions::{Body, Call, Reply};
 
@@ -80,7 +81,14 @@ pub enum ClientRequest {
         offset: Offset,
         near: Option<BrokerId>,
     },
+    /// Also carries the calls to the shard of a queue.
     Transaction(Box<Call>),
+    /// Acknowledges and acquires records of the queue.
+    Receive(Box<queues::Request>),
+    AppendLetters {
+        at: TopicPartition,
+        letters: Box<Letters>,
+    },
 }
 
 /// The answer to a client.
@@ -95,6 +103,7 @@ pub enum ClientResponse {
     /// The leader sends the consumer to this follower.
     ReadFrom(BrokerId),
     Transaction(Box<Reply>),
+    Received(Box<queues::Response>),
     Failed(ErrorCode),
 }
 
@@ -131,8 +140,11 @@ impl Message {
             self,
             Self::Fetched(..)
                 | Self::Reply(_, ClusterReply::Metadata { .. })
-                | Self::ClientRequest(_, ClientRequest::Produce { .. })
-        )
+                | Self::ClientRequest(
+                    _,
+                    ClientRequest::Produce { .. } | ClientRequest::AppendLetters { .. }
+                )
+        ) || matches!(self.body(), Some(Body::Shard(Request::Queue(_) | Request::StartQueue(..))))
     }
 
     /// Whether the message repeats regularly, so that recorded histories omit it.
@@ -175,6 +187,16 @@ impl fmt::Display for Message {
                 }
                 reply => write!(f, "reply {number}: {reply:?}"),
             },
+            Self::ClientResponse(number, ClientResponse::Received(response)) => {
+                write!(
+                    f,
+                    "received {number}: {:?} for {:?};",
+                    response.acknowledged, response.lock
+                )?;
+                response.partitions.iter().try_for_each(|(at, delivery)| {
+                    write!(f, " {}: {:?};", at.partition, delivery.as_ref().map(|it| &it.acquired))
+                })
+            }
             other => f.write_str(&format!("{other:?}").chars().take(TEXT_MAX).collect::<String>()),
         }
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use fastrand::Rng;
 use thalweg_protocol::batch::{BatchBuilder, Compression};
 use thalweg_protocol::{
-    ErrorCode, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicPartition,
+    DELIVER_AT_HEADER, ErrorCode, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicPartition,
 };
 
 use crate::client::{AddressedRequest, Leaders};
@@ -43,6 +43,17 @@ pub struct Workload {
     pub has_keys: bool,
     /// The topic may lose acknowledged records, and with them the broker's producer state.
     pub may_lose: bool,
+    /// `None` unless a queue reads the records.
+    pub jobs: Option<JobMix>,
+}
+
+/// The records for a queue.
+#[derive(Clone, Copy, Debug)]
+pub struct JobMix {
+    /// The number of keys in a topic that is not compacted.
+    pub keys: u8,
+    /// The share of the records with a delay, and that of the records without a key.
+    pub unusual_percent: u8,
 }
 
 #[derive(Debug)]
@@ -155,11 +166,18 @@ impl Producer {
         for sequence in self.sequence..self.sequence + count {
             let value = number_of(self.id, sequence).to_be_bytes();
             let first = u8::try_from(sequence / RECORDS_PER_KEY % 256).unwrap();
-            let key = self.workload.has_keys.then(|| [first.wrapping_add(rng.u8(..KEYS))]);
+            let mut key = self.workload.has_keys.then(|| [first.wrapping_add(rng.u8(..KEYS))]);
             let is_tombstone = self.workload.has_keys && rng.u8(..3) == 0;
+            let mut due = None;
+            if let Some(JobMix { keys, unusual_percent }) = self.workload.jobs {
+                key = key.or_else(|| (rng.u8(..100) >= unusual_percent).then(|| [rng.u8(..keys)]));
+                let is_delayed = rng.u8(..100) < unusual_percent;
+                due = is_delayed.then(|| time.plus(rng.i64(0..1_500)).get().to_string());
+            }
+            let header = due.as_ref().map(|due| (DELIVER_AT_HEADER, Some(due.as_bytes())));
             let (key, value) =
                 (key.as_ref().map(|it| &it[..]), (!is_tombstone).then_some(&value[..]));
-            builder.try_append(time, key, value, &[]).unwrap();
+            builder.try_append(time, key, value, header.as_slice()).unwrap();
         }
         let bytes = builder.build(self.id, ProducerEpoch::new(0), Sequence::new(self.sequence));
         self.sequence += count;

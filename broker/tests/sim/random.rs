@@ -8,7 +8,7 @@ use crate::history::History;
 use crate::scenario;
 use crate::setup::Setup;
 use crate::themes::Theme;
-use crate::totals::Totals;
+use crate::totals::{Occurrence, Totals};
 
 const ROUND: u64 = Theme::ROUND;
 
@@ -18,6 +18,8 @@ const ALL_CHANGES: u64 = 2 * ROUND;
 /// The number of histories in which every operation and every reason for a move is expected.
 const ALL_MOVES: u64 = 10 * ROUND;
 
+/// The number of histories with a queue in which every kind of fault is expected, and a refused save.
+const ALL_FAULTS: u64 = 5 * ROUND;
 /// The number of histories of their theme in which every kind of damage is expected.
 const ALL_DAMAGES: u64 = 20;
 
@@ -73,9 +75,13 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
     if setup.theme.is_some() || count < ROUND {
         return;
     }
-    totals.assert_round(setup.has_transactions);
+    totals.assert_round(setup);
+    if setup.has_queue && !setup.has_transactions && count >= ALL_FAULTS {
+        totals.assert_all_faults();
+        totals.assert_occurred(&[Occurrence::RefusedSave]);
+    }
     match (setup.has_moves, setup.has_transactions) {
-        (false, false) if count >= ALL_CHANGES => totals.assert_all_changes(),
+        (false, false) if count >= ALL_CHANGES && !setup.has_queue => totals.assert_all_changes(),
         (true, false) if count >= ALL_MOVES => totals.assert_all_moves(),
         (true, _) => totals.assert_moves(),
         (false, _) => {}
@@ -98,6 +104,13 @@ fn few_histories_with_transactions() {
         let totals = run(seeds, setup.with_transactions()).transactions;
         assert!(totals.commits > 0 && totals.aborts > 0, "vacuous: {totals}");
     }
+}
+
+#[test]
+fn few_histories_with_queues() {
+    use Occurrence::{AcceptedJob, DeadLetter, DelayedJob, RetriedJob};
+    let totals = run(0..4, Setup::default().with_queue());
+    totals.assert_occurred(&[AcceptedJob, RetriedJob, DelayedJob, DeadLetter]);
 }
 
 #[test]
@@ -126,6 +139,30 @@ fn histories_with_moves_with_transactions() {
 
 #[test]
 #[ignore = "slow: tries many cases"]
+fn histories_with_queues() {
+    run(ROUND..2 * ROUND, Setup::default().with_queue());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_moves_with_queues() {
+    run(0..3, Setup::default().with_moves().with_queue());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_transactions_with_queues() {
+    run(1..2, Setup::default().with_transactions().with_queue());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_moves_with_transactions_with_queues() {
+    run(2..3, Setup::default().with_moves().with_transactions().with_queue());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
 fn blocked_disks_lose_nothing() {
     run(0..20, Setup { theme: Some(Theme::BlockedDisks), ..Setup::default() });
 }
@@ -141,7 +178,7 @@ fn one_damaged_disk_loses_nothing() {
 fn same_seed_gives_the_same_history() {
     let history = |seed, setup| scenario::run(seed, History::recording(), setup).1.history.text();
     let plain = Setup::default();
-    let others = [plain.with_moves(), plain.with_transactions()];
+    let others = [plain.with_moves(), plain.with_transactions(), plain.with_queue()];
     let others = others.into_iter().flat_map(|setup| [(1, setup), (2, setup)]);
     // Seed 8 has no quorum.
     for (seed, setup) in [0, 1, 2, 8].map(|seed| (seed, plain)).into_iter().chain(others) {

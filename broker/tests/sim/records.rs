@@ -1,5 +1,7 @@
 //! Records in the form in which the checks compare them: offset, epoch, producer sequence, key.
 
+use std::str::FromStr;
+
 use bytes::Bytes;
 use thalweg_broker::coordinator::{self, Outcome};
 use thalweg_protocol::batch::control::ControlRecord;
@@ -11,7 +13,7 @@ use crate::transactions::Copied;
 /// Set in the number of a record that is not plain. The rest of such a number is the record's offset.
 const UNSEQUENCED: u64 = 1 << 63;
 
-/// Only histories with transactions have other records than plain ones.
+/// Only histories with transactions or a queue have other records than plain ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Plain,
@@ -23,6 +25,12 @@ pub enum Kind {
     Marker(Outcome),
     /// A record of a shard, with the decision that it stores.
     Shard(Option<Outcome>),
+    /// A dead letter, with the position of its record and its own timestamp.
+    Letter {
+        partition: i32,
+        offset: i64,
+        written_ms: i64,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +40,7 @@ pub struct Record {
     pub epoch: LeaderEpoch,
     /// Its producer and sequence number, from [`number_of`].
     pub number: u64,
-    /// `None` in topics that are not compacted.
+    /// `None` in topics that are neither compacted nor read by a queue.
     pub key: Option<u8>,
     pub is_tombstone: bool,
     pub kind: Kind,
@@ -54,6 +62,14 @@ impl Record {
 
     pub fn is_unknown(&self) -> bool {
         self.number == u64::MAX
+    }
+
+    /// The key by which a queue orders the record.
+    pub fn job_key(&self) -> Option<u32> {
+        match self.kind {
+            Kind::Transactional { copied, .. } => Some(copied.key),
+            _ => self.key.map(u32::from),
+        }
     }
 
     /// The producer id and sequence number of a plain record that is known.
@@ -115,6 +131,9 @@ fn kind_of(header: &BatchHeader, record: &RecordRef<'_>) -> Kind {
         }
     } else if header.is_idempotent() {
         Kind::Plain
+    } else if let Some(offset) = number_in(record, "__dlq.errors.offset") {
+        let partition = number_in(record, "__dlq.errors.partition").unwrap();
+        Kind::Letter { partition, offset, written_ms: record.timestamp.get() }
     } else {
         let [key, value] = [record.key, record.value].map(|it| it.map(Bytes::copy_from_slice));
         Kind::Shard(match coordinator::Record::decode(key.unwrap(), value).unwrap() {
@@ -124,4 +143,8 @@ fn kind_of(header: &BatchHeader, record: &RecordRef<'_>) -> Kind {
             _ => None,
         })
     }
+}
+
+fn number_in<T: FromStr>(record: &RecordRef<'_>, header: &str) -> Option<T> {
+    str::from_utf8(record.headers.last(header)??).ok()?.parse().ok()
 }

@@ -16,6 +16,7 @@ use crate::machine::{DiskSpeed, Presence, broker_of};
 use crate::messages::{Address, Node};
 use crate::network::Conditions;
 use crate::producer::Producer;
+use crate::queues::QueuePlan;
 use crate::setup::Setup;
 use crate::themes::Theme;
 use crate::topic::TopicPlan;
@@ -33,7 +34,7 @@ const FAULTS_MAX: Duration = Duration::from_mins(10);
 pub fn run(seed: u64, history: History, setup: Setup) -> (CheckResult, World) {
     thalweg_foundation::invariants::panic_on_this_thread();
     let mut world = World::new(seed, history, setup);
-    let result = match catch_unwind(AssertUnwindSafe(|| world.run(setup.has_transactions))) {
+    let result = match catch_unwind(AssertUnwindSafe(|| world.run(setup))) {
         Ok(result) => result,
         Err(panic) => {
             let text = panic.downcast_ref::<String>().map(String::as_str);
@@ -61,17 +62,24 @@ impl World {
         self.form_quorum()
     }
 
-    fn run(&mut self, has_transactions: bool) -> CheckResult {
+    fn run(&mut self, setup: Setup) -> CheckResult {
         self.form_cluster()?;
-        let roles = if has_transactions {
+        let mut roles = if setup.has_transactions {
             let plan = TopicPlan::for_transactions(self.theme, &mut self.planner);
             self.create_transaction_topics(plan)?;
             self.transaction_roles()
         } else {
-            let plan = TopicPlan::new(self.theme, self.may_lose, &mut self.planner);
+            let plan_of = if setup.has_queue { TopicPlan::for_queue } else { TopicPlan::new };
+            let plan = plan_of(self.theme, self.may_lose, &mut self.planner);
             self.create_topic(plan.request(TOPIC), plan)?;
             self.roles()
         };
+        if setup.has_queue {
+            let plan = QueuePlan::new(&mut self.planner);
+            self.add_queue(plan, |topic| topic)?;
+            roles.retain(|role| !matches!(role, Role::Consumer(_)));
+            roles.extend([false, false, true].map(|is_member| self.worker(is_member, self.now)));
+        }
         self.start_clients(roles);
         let begin = self.now + Duration::from_millis(500);
         let has_spare_copies = self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies);
@@ -129,6 +137,7 @@ impl World {
             match &mut client.role {
                 Role::Producer(producer) => producer.until = end,
                 Role::Copier(copier) => copier.calm_from = self.now,
+                Role::Worker(worker) => worker.calm_down(self.now),
                 _ => {}
             }
         }
@@ -136,6 +145,7 @@ impl World {
             transactions.holds.per_mille = 0;
         }
         self.end_operations();
+        self.align_clocks();
         let began = self.now;
         self.run_until(
             RECOVERY_MAX,
@@ -145,7 +155,8 @@ impl World {
         self.totals.recovery_max = self.now.saturating_sub(began);
         self.check_balance()?;
         self.check_records()?;
-        self.judge_transactions()
+        self.judge_transactions()?;
+        self.judge_queue()
     }
 
     pub fn is_settled(&mut self) -> bool {
@@ -161,7 +172,7 @@ impl World {
                 read_to(reader.at, u64::try_from(reader.offset.get()).unwrap())
             }
             Role::Copier(copier) => copier.is_done(read_to),
-            Role::Scripted(_) => true,
+            Role::Worker(_) | Role::Scripted(_) => true,
         };
         image.live_brokers().count() == self.members().count()
             && self.machines.iter().all(|it| it.presence != Presence::Awaited)
@@ -254,8 +265,8 @@ impl World {
     }
 
     pub fn start_clients(&mut self, roles: Vec<Role>) {
-        for (index, role) in roles.into_iter().enumerate() {
-            let address = Address { node: Node::Client(index), start: 1 };
+        for role in roles {
+            let address = Address { node: Node::Client(self.clients.len()), start: 1 };
             self.clients.push(Client::new(address, role));
             self.add(self.now, Event::Poll(address));
         }

@@ -14,6 +14,8 @@ pub struct Setup {
     pub has_moves: bool,
     /// Whether coordinators run and the clients use transactions.
     pub has_transactions: bool,
+    /// Whether workers share the records of the topic in a queue.
+    pub has_queue: bool,
     pub driver_defect: Option<DriverDefect>,
 }
 
@@ -36,6 +38,10 @@ impl Setup {
         Self { has_transactions: true, ..self }
     }
 
+    pub fn with_queue(self) -> Self {
+        Self { has_queue: true, ..self }
+    }
+
     /// Passes a defect of the drivers on. The runner plants the defects of the product.
     pub fn with_defect(self, defect: Option<Planted>) -> Self {
         let Some(Planted::Driver(defect)) = defect else { return self };
@@ -52,6 +58,7 @@ impl Setup {
         let theme = self.theme.map(|theme| format!(" THEME={theme:?}")).unwrap_or_default();
         let moves = if self.has_moves { " MOVES=1" } else { "" };
         let transactions = if self.has_transactions { " TRANSACTIONS=1" } else { "" };
-        format!("make sim-cluster SEED={seed}{theme}{moves}{transactions}")
+        let queues = if self.has_queue { " QUEUES=1" } else { "" };
+        format!("make sim-cluster SEED={seed}{theme}{moves}{transactions}{queues}")
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use thalweg_broker::cluster::{NewTopic, Topic};
 
-use crate::producer::Workload;
+use crate::producer::{JobMix, Workload};
 use crate::themes::Theme;
 
 /// Whether the topic commits only synced records.
@@ -62,6 +62,7 @@ impl TopicPlan {
                 slow_after_records,
                 has_keys: is_compacted,
                 may_lose,
+                jobs: None,
             },
         }
     }
@@ -70,6 +71,19 @@ impl TopicPlan {
     pub fn for_transactions(theme: Theme, rng: &mut Rng) -> Self {
         let plan = Self::new(theme, false, rng);
         Self { partitions: 2, segment_bytes: rng.u32(1_024..2_000), ..plan }
+    }
+
+    /// The topic of a queue. Each job costs several saves, so it gets few records.
+    pub fn for_queue(theme: Theme, may_lose: bool, rng: &mut Rng) -> Self {
+        let plan = Self::new(theme, may_lose, rng);
+        let workload = Workload {
+            producers_max: 1,
+            pause_ms_max: 500,
+            slow_after_records: 40,
+            jobs: Some(JobMix { keys: rng.choice([2, 4, 8]).unwrap(), unusual_percent: 10 }),
+            ..plan.workload
+        };
+        Self { partitions: rng.i32(1..=2), segment_bytes: rng.u32(1_024..2_000), workload, ..plan }
     }
 
     pub fn request(&self, name: &str) -> NewTopic {

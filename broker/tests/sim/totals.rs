@@ -10,6 +10,7 @@ use crate::crashes::Damage;
 use crate::faults::Fault;
 use crate::moves::Operation;
 use crate::quorum::Figures;
+use crate::setup::Setup;
 use crate::transactions::TransactionTotals;
 
 /// A change of the topic by an operator.
@@ -48,6 +49,50 @@ pub enum Occurrence {
     LateDeletion,
     /// A follower has served a consumer.
     FollowerRead,
+    AcceptedJob,
+    /// A record was delivered again.
+    RetriedJob,
+    DelayedJob,
+    /// A record of an aborted transaction lies in the topic of a queue.
+    AbortedJob,
+    /// An unfinished record was deleted.
+    DeletedJob,
+    /// A record was locked as for a Kafka client.
+    JobOfMember,
+    DeadLetter,
+    FailedLetters,
+    RenewedLock,
+    ExpiredLock,
+    /// A verdict was refused, because its lock had ended.
+    LostLock,
+    UnconfirmedVerdict,
+    /// A broker has confirmed the acknowledgement of a record that another broker has delivered.
+    ReceiptAtNextLeader,
+    RefusedSave,
+    RepeatedShardCall,
+    Rescan,
+    PausedScan,
+}
+
+impl Occurrence {
+    /// The events that a round of histories with a queue must have.
+    const OF_QUEUES: [Self; 15] = [
+        Self::AcceptedJob,
+        Self::DelayedJob,
+        Self::RetriedJob,
+        Self::DeletedJob,
+        Self::JobOfMember,
+        Self::DeadLetter,
+        Self::FailedLetters,
+        Self::RenewedLock,
+        Self::ExpiredLock,
+        Self::LostLock,
+        Self::UnconfirmedVerdict,
+        Self::ReceiptAtNextLeader,
+        Self::RepeatedShardCall,
+        Self::Rescan,
+        Self::PausedScan,
+    ];
 }
 
 #[derive(Clone, Debug, Default)]
@@ -115,7 +160,7 @@ impl Totals {
     }
 
     /// Fails unless a round of all themes had every fault, and has run what users run.
-    pub fn assert_round(&self, has_transactions: bool) {
+    pub fn assert_round(&self, setup: Setup) {
         use Occurrence::{
             AppendedRun, Compaction, HistoryWithJournal, HistoryWithQuorum, PacedRound,
             RepairInPlace, StartWithJournal,
@@ -130,10 +175,27 @@ impl Totals {
         for usual in [HistoryWithQuorum, HistoryWithJournal] {
             assert!(2 * self.occurrences[&usual] > self.histories, "vacuous: {usual:?} is rare");
         }
-        if has_transactions {
+        if setup.has_queue {
+            self.assert_queues(setup.has_transactions);
+        }
+        if setup.has_transactions {
             self.transactions.assert_not_vacuous();
+        } else if !setup.has_queue {
+            self.assert_all_faults();
+        }
+    }
+
+    pub fn assert_all_faults(&self) {
+        assert_counted(&self.faults, &Fault::ALL);
+    }
+
+    /// The output of transactions has no delays, and hardly a key twice.
+    fn assert_queues(&self, has_transactions: bool) {
+        use Occurrence::{AbortedJob, AcceptedJob, DeadLetter, RetriedJob};
+        if has_transactions {
+            self.assert_occurred(&[AcceptedJob, RetriedJob, DeadLetter, AbortedJob]);
         } else {
-            assert_counted(&self.faults, &Fault::ALL);
+            self.assert_occurred(&Occurrence::OF_QUEUES);
         }
     }
 

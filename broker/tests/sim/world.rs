@@ -22,6 +22,7 @@ use crate::messages::{Address, Envelope, Message, Node, Outgoing};
 use crate::moves::{MovePlan, Stalls};
 use crate::network::{CONNECTION_TIMEOUT, Network};
 use crate::operator::Repair;
+use crate::queues::QueueCourse;
 use crate::quorum::{Quorum, QuorumHandle};
 use crate::setup::Setup;
 use crate::themes::Theme;
@@ -102,6 +103,8 @@ pub struct World {
     pub stalls: Stalls,
     /// `None` in a history without transactions, and until the topics exist.
     pub transactions: Option<Transactions>,
+    /// `None` in a history without a queue, and until its topics exist.
+    pub queue: Option<QueueCourse>,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
     lag_removals: LagRemovals,
@@ -179,6 +182,7 @@ impl World {
             moves,
             stalls: Stalls::new(),
             transactions: None,
+            queue: None,
             clients: Vec::new(),
             invariants: Invariants::default(),
             lag_removals: LagRemovals::default(),
@@ -385,6 +389,10 @@ impl World {
                 let ports = self.ports(node);
                 let machine = &mut self.machines[index];
                 machine.set_now(self.now);
+                if self.queue.is_some() {
+                    // Each advance drops a part of a millisecond, and due times need exact clocks.
+                    machine.set_wall(self.now);
+                }
                 let mut context = ProcessContext {
                     me: node,
                     now: self.now,
@@ -396,6 +404,8 @@ impl World {
                         .blocked(self.now)
                         .map(|(began, _)| self.now.saturating_sub(began)),
                     has_duplicates: self.network.duplicated > 0,
+                    has_transactions: self.transactions.is_some(),
+                    queue_limits: self.queue.as_ref().map(|queue| queue.plan.limits),
                     driver_defect: machine.driver_defect,
                     history: &mut self.history,
                     totals: &mut self.totals,

@@ -46,7 +46,7 @@ pub struct Surroundings {
 }
 
 impl Surroundings {
-    fn image(&self) -> &Image {
+    pub fn image(&self) -> &Image {
         &self.topics.0
     }
 
@@ -68,7 +68,7 @@ impl Surroundings {
         }
     }
 
-    fn shards(&self) -> Vec<TopicPartition> {
+    pub fn shards(&self) -> Vec<TopicPartition> {
         let Some(topic) = self.image().topic_named(OFFSETS_TOPIC) else { return Vec::new() };
         topic.partitions.iter().map(|entry| TopicPartition::new(topic.id, entry.index)).collect()
     }
@@ -324,7 +324,7 @@ impl Coordinator {
                 _ => respond(to, Err(ErrorCode::NotEnoughReplicas), context),
             }
         }
-        if self.next_orphan_check <= broker.now {
+        if context.has_transactions && self.next_orphan_check <= broker.now {
             self.next_orphan_check = broker.now.plus(ORPHAN_CHECK);
             self.check_orphans(broker, context);
         }

@@ -13,7 +13,8 @@
 //! | `fetchers` | `Fetcher` | `FetchState`, `CatchUpRate` |
 //! | `serving` | the handlers in `api/` | `AppendQueue`, `Partition`, `LeaderSessions` |
 //! | `healer`, `peers` | `Healer`, `Repairs` | `Partition::repair`, `Partition::read_for_replica` |
-//! | `coordinator`, `shard`, `outbound` | `coordinator/`, and the handlers of transactions; only in histories with them | `ShardState`, `Partition` |
+//! | `coordinator`, `shard`, `outbound` | `coordinator/`, and the handlers of transactions; only in histories with them or a queue | `ShardState`, `Partition` |
+//! | `queue` | `coordinator/queues/`, `api/queues/`, and the append of dead letters | `Queue`, `LedLogs`, `Letters` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
 //!
@@ -28,6 +29,7 @@
 //! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would accept a write.
 //! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that relies on the order of
 //!   connections if the request is older than the load of its shard.
+//! - A queue steps at every event of its broker, and keeps its settings. It has no share sessions and no heartbeats.
 
 mod balancing;
 mod calls;
@@ -40,6 +42,7 @@ mod membership;
 mod outbound;
 mod peers;
 mod process;
+mod queue;
 mod replicas;
 mod serving;
 mod shard;

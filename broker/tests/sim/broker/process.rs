@@ -17,6 +17,7 @@ use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::Follower;
 use thalweg_broker::replication::{AfterRestart, directory_trouble, isr_changes, measure_usage};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs, TopicPartition};
+use thalweg_queues::Limits;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{LogDir, LogDirOptions, OpenFiles, Owner, RecentBudget};
@@ -63,6 +64,9 @@ pub struct ProcessContext<'a> {
     pub blocked_for: Option<Duration>,
     /// Whether the network has delivered a message twice, which no real connection does.
     pub has_duplicates: bool,
+    pub has_transactions: bool,
+    /// `None` in a history without a queue.
+    pub queue_limits: Option<Limits>,
     pub driver_defect: Option<DriverDefect>,
     pub history: &'a mut History,
     pub totals: &'a mut Totals,
@@ -312,6 +316,20 @@ impl Process {
                     replicas.coordinator.serve((from, number), *call, &broker, context);
                 }
             }
+            (Message::ClientRequest(number, ClientRequest::Receive(request)), Some(replicas)) => {
+                replicas.queue.receive((from, number), *request);
+            }
+            (
+                Message::ClientRequest(number, ClientRequest::AppendLetters { at, letters }),
+                Some(_),
+            ) => {
+                if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
+                    replicas.queue.append_letters((from, number), (at, &letters), &broker, context);
+                }
+            }
+            (Message::ClientResponse(number, response), Some(it)) if it.queue.awaits(number) => {
+                it.queue.answered(number, response);
+            }
             (Message::ClientResponse(number, response), Some(_)) => {
                 if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
                     replicas.coordinator.answered(number, response, &broker, context);
@@ -367,6 +385,7 @@ impl Process {
     }
 
     fn disconnected(&mut self, from: Address, context: &ProcessContext<'_>) {
+        self.replicas.iter_mut().for_each(|replicas| replicas.queue.disconnected(from));
         let (Node::Broker(index), now) = (from.node, self.clock.now()) else { return };
         let broker = broker_of(index);
         if let Some(replicas) = &mut self.replicas {
@@ -487,6 +506,7 @@ impl Process {
         }
         if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
             replicas.coordinator.run(&broker, context);
+            replicas.queue.run(&broker, context);
             // The flusher must see the records that the coordinator has appended.
             replicas.sync(now, context.speed, context.rng);
         }

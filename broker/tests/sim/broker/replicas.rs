@@ -21,6 +21,7 @@ use thalweg_storage::{DirState, LogDir};
 
 use super::coordinator::Coordinator;
 use super::fetchers::Fetchers;
+use super::queue::QueueDriver;
 use super::serving::Serving;
 use crate::machine::DiskSpeed;
 
@@ -85,6 +86,7 @@ pub struct Replicas {
     pub fetchers: Fetchers,
     pub serving: Serving,
     pub coordinator: Coordinator,
+    pub queue: QueueDriver,
     /// The number of attempts to repair each damaged log.
     pub repair_attempts: BTreeMap<TopicPartition, u32>,
     assignment: Assignment,
@@ -138,6 +140,7 @@ impl Replicas {
             fetchers: Fetchers::new(me, Arc::clone(&table), ends),
             serving: Serving::new(Arc::clone(&table)),
             coordinator: Coordinator::new(incarnation),
+            queue: QueueDriver::default(),
             table,
             proposals,
             repair_attempts: BTreeMap::new(),

@@ -132,7 +132,11 @@ impl Serving {
                 let consumed = self.consume(at, &request, near, image, context);
                 consumed.unwrap_or_else(|error| ClientResponse::Failed(error.code()))
             }
-            ClientRequest::Transaction(_) => unreachable!("the coordinator serves these calls"),
+            ClientRequest::Transaction(_)
+            | ClientRequest::Receive(_)
+            | ClientRequest::AppendLetters { .. } => {
+                unreachable!("the coordinator and the queue serve these calls")
+            }
         };
         respond(to, served, context);
     }

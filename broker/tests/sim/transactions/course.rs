@@ -36,6 +36,7 @@ const INPUT_WORKLOAD: Workload = Workload {
     slow_after_records: 300,
     has_keys: false,
     may_lose: false,
+    jobs: None,
 };
 
 /// The maximum number of anomalies in the message of a failure.

@@ -1,0 +1,286 @@
+//! The queue on one broker: passes events to the product's `Queue`, and executes its reads, its calls and its dead letters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use thalweg_broker::config::GroupSettings;
+use thalweg_broker::coordinator::{
+    self, Answer, LedLogs, QueueCall, QueueReply, ShareStep, StepOutcome, read_for_queue, shard_of,
+};
+use thalweg_broker::partition::{Commit, Outcome, PartitionError};
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::native::ApiError;
+use thalweg_protocol::{
+    BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicPartition,
+};
+use thalweg_queues::{
+    Chunk, Effect, Letters, Member, Queue, QueueContext, Request, RequestId, ShareId,
+};
+use thalweg_storage::CheckedBatch;
+use tokio::sync::oneshot::error::TryRecvError;
+
+use super::coordinator::Surroundings;
+use super::process::ProcessContext;
+use super::shard::Requester;
+use crate::machine::{EPOCH_MS, node_of};
+use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing};
+use crate::queues::{GROUP, LETTERS};
+use crate::scenario::TOPIC;
+use crate::totals::{Occurrence, Totals};
+use crate::transactions::{Body, Call, Reply};
+
+/// The time for one attempt of a call. Shorter than in the product, so that more calls arrive after their repetition.
+const CALL_MAX: Duration = Duration::from_secs(2);
+/// Above the numbers of the coordinator's calls.
+const FIRST_NUMBER: u64 = 1 << 32;
+const BYTES_MAX: usize = 1 << 20;
+
+/// An event for the next step.
+#[derive(Debug)]
+enum Input {
+    Request(RequestId, Request),
+    LoseSession(Member),
+    Read(ShareId, Result<Chunk, ApiError>),
+    Answer(Purpose, ClientResponse),
+}
+
+#[derive(Debug)]
+enum Purpose {
+    Steps(QueueCall),
+    Letters(ShareId),
+}
+
+/// A call to the leader of a partition.
+#[derive(Debug)]
+struct Awaited {
+    at: TopicPartition,
+    leader: BrokerId,
+    until: Duration,
+    purpose: Purpose,
+}
+
+#[derive(Debug, Default)]
+pub struct QueueDriver {
+    /// `None` until the first request.
+    running: Option<(Queue, GroupSettings)>,
+    inputs: Vec<Input>,
+    requesters: BTreeMap<RequestId, Requester>,
+    /// All requests so far. The network may deliver a request twice, which no real connection does.
+    seen: BTreeSet<Requester>,
+    sessions: BTreeMap<Address, Member>,
+    calls: u64,
+    awaited: BTreeMap<u64, Awaited>,
+    /// The dead letters that were appended here.
+    uncommitted: Vec<(Requester, Option<Commit>)>,
+    /// The leader epoch and the start offset of the last confirmed save of each partition.
+    pub starts: BTreeMap<TopicPartition, (LeaderEpoch, Offset)>,
+}
+
+impl QueueDriver {
+    pub fn receive(&mut self, from: Requester, request: Request) {
+        if self.seen.insert(from) {
+            let id = RequestId(self.seen.len() as u64);
+            self.sessions.extend(request.member.clone().map(|member| (from.0, member)));
+            self.requesters.insert(id, from);
+            self.inputs.push(Input::Request(id, request));
+        }
+    }
+
+    /// The letters get the true time, which the checker compares with the deliveries.
+    pub fn append_letters(
+        &mut self,
+        from: Requester,
+        (at, letters): (TopicPartition, &Letters),
+        broker: &Surroundings,
+        context: &mut ProcessContext<'_>,
+    ) {
+        let time = TimestampMs::new(EPOCH_MS + i64::try_from(context.now.as_millis()).unwrap());
+        let epoch = broker.image().partition(at).map_or(LeaderEpoch::FIRST, |it| it.leader_epoch);
+        let appended = letters.batches(time, BYTES_MAX).try_fold(None, |commit, bytes| {
+            let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);
+            let accepted = broker.table.get(at)?.append(&batch, epoch, true, broker.wall)?;
+            Ok::<_, PartitionError>(accepted.commit.or(commit))
+        });
+        match appended {
+            Ok(commit) => self.uncommitted.push((from, commit)),
+            Err(error) => respond(from, ClientResponse::Failed(error.code()), context),
+        }
+    }
+
+    pub fn awaits(&self, number: u64) -> bool {
+        self.awaited.contains_key(&number)
+    }
+
+    pub fn answered(&mut self, number: u64, response: ClientResponse) {
+        self.inputs
+            .extend(self.awaited.remove(&number).map(|it| Input::Answer(it.purpose, response)));
+    }
+
+    pub fn disconnected(&mut self, from: Address) {
+        self.inputs.extend(self.sessions.remove(&from).map(Input::LoseSession));
+        self.give_up(|call| call.leader != BrokerId::NONE && node_of(call.leader) == from.node);
+    }
+
+    fn give_up(&mut self, has_failed: impl Fn(&Awaited) -> bool) {
+        for (_, call) in self.awaited.extract_if(.., |_, call| has_failed(call)) {
+            let failure = ClientResponse::Failed(ErrorCode::OutcomeUnknown);
+            self.inputs.push(Input::Answer(call.purpose, failure));
+        }
+    }
+
+    /// Does all work that is due.
+    pub fn run(&mut self, broker: &Surroundings, context: &mut ProcessContext<'_>) {
+        // The settings of the queue precede its dead-letter topic in the metadata.
+        let (image, now) = (broker.image(), context.now);
+        let Some(limits) = context.queue_limits.filter(|_| image.topic_named(LETTERS).is_some())
+        else {
+            return;
+        };
+        self.confirm_letters(context);
+        self.give_up(|call| {
+            call.until <= now || image.partition(call.at).is_none_or(|it| it.leader != call.leader)
+        });
+        if self.running.is_none() && !self.inputs.is_empty() {
+            let settings = GroupSettings::of(image.group_configs().of(GROUP));
+            self.running = Some((Queue::new(GROUP.to_owned(), context.rng.u64(..)), settings));
+        }
+        let Some((mut queue, settings)) = self.running.take() else { return };
+        let logs = LedLogs { table: &broker.table, image, isolation: settings.isolation() };
+        let state = QueueContext {
+            now: broker.now,
+            wall: broker.wall,
+            settings: &settings,
+            limits,
+            logs: &logs,
+        };
+        loop {
+            for input in std::mem::take(&mut self.inputs) {
+                self.apply(input, &mut queue, &state, context.totals);
+            }
+            for effect in queue.step(&state).unwrap_or_else(|violation| panic!("{violation}")) {
+                self.execute(effect, broker, context);
+            }
+            // Some reads end only after the next event.
+            if self.inputs.is_empty() || context.rng.u8(..5) == 0 {
+                break;
+            }
+        }
+        let tally = queue.take_tally();
+        context.totals.note(Occurrence::ExpiredLock, tally.expired);
+        context.totals.note(Occurrence::DeletedJob, tally.lost);
+        context.totals.note(Occurrence::PausedScan, tally.paused_scans);
+        context.totals.note(Occurrence::Rescan, (tally.rescanned_bytes > 0).into());
+        self.running = Some((queue, settings));
+    }
+
+    fn confirm_letters(&mut self, context: &mut ProcessContext<'_>) {
+        for (to, mut commit) in std::mem::take(&mut self.uncommitted) {
+            match commit.as_mut().map_or(Ok(Outcome::Committed), Commit::try_recv) {
+                Ok(Outcome::Committed) => respond(to, ClientResponse::Produced, context),
+                Err(TryRecvError::Empty) => self.uncommitted.push((to, commit)),
+                _ => respond(to, ClientResponse::Failed(ErrorCode::OutcomeUnknown), context),
+            }
+        }
+    }
+
+    fn apply(
+        &mut self,
+        input: Input,
+        queue: &mut Queue,
+        state: &QueueContext<'_>,
+        totals: &mut Totals,
+    ) {
+        match input {
+            Input::Request(id, request) => queue.request(id, request, state),
+            Input::LoseSession(member) => queue.lose_session(&member, state),
+            Input::Read(id, chunk) => queue.on_read(id, chunk, state),
+            Input::Answer(Purpose::Letters(id), response) => {
+                let is_committed = matches!(response, ClientResponse::Produced);
+                totals.note(Occurrence::FailedLetters, (!is_committed).into());
+                queue.on_letters(id, is_committed, state);
+            }
+            Input::Answer(Purpose::Steps(call), response) => match response.into_reply() {
+                Ok(Reply::Shard(Answer::Queue(reply))) => {
+                    self.note_saves(&call, &reply, totals);
+                    queue.on_reply(Ok(reply), state);
+                }
+                Ok(other) => panic!("{call:?} was answered with {other:?}"),
+                Err(code) => {
+                    totals.note(Occurrence::RepeatedShardCall, 1);
+                    queue.on_reply(Err(ApiError::new(code, "the call has failed")), state);
+                }
+            },
+        }
+    }
+
+    fn note_saves(&mut self, call: &QueueCall, reply: &QueueReply, totals: &mut Totals) {
+        for ((at, step), outcome) in call.steps.iter().zip(&reply.outcomes) {
+            match step {
+                ShareStep::Save { save } if *outcome == StepOutcome::Confirmed => {
+                    self.starts.insert(*at, (save.leader_epoch, save.start));
+                }
+                ShareStep::Save { .. } => totals.note(Occurrence::RefusedSave, 1),
+                _ => {}
+            }
+        }
+    }
+
+    fn execute(&mut self, effect: Effect, broker: &Surroundings, context: &mut ProcessContext<'_>) {
+        match effect {
+            Effect::Respond(id, response) => {
+                let response = match response {
+                    Ok(response) => ClientResponse::Received(Box::new(response)),
+                    Err(error) => ClientResponse::Failed(error.code),
+                };
+                respond(self.requesters.remove(&id).unwrap(), response, context);
+            }
+            Effect::Read(id, read) => {
+                let chunk = read_for_queue(&broker.table, id, read).map(|(batches, aborted)| {
+                    Chunk::decode(read.from, batches, &aborted, BYTES_MAX).unwrap()
+                });
+                self.inputs.push(Input::Read(id, chunk));
+            }
+            Effect::Call(call) => {
+                let shards = broker.shards();
+                let at = TopicPartition::new(shards[0].topic, shard_of(GROUP, shards.len()));
+                let body = Body::Shard(coordinator::Request::Queue(call.clone()));
+                let request =
+                    ClientRequest::Transaction(Box::new(Call { at, sent: context.now, body }));
+                self.call((at, request), Purpose::Steps(call), broker, context);
+            }
+            Effect::AppendLetters(id, topic, letters) => {
+                let target = broker.image().topic_named(topic.as_str()).unwrap().id;
+                let at = TopicPartition::new(target, PartitionIndex::new(0));
+                let (group, topic) = (GROUP.to_owned(), TOPIC.to_owned());
+                let letters =
+                    Box::new(Letters { group, topic, partition: id.at.partition, letters });
+                let request = ClientRequest::AppendLetters { at, letters };
+                self.call((at, request), Purpose::Letters(id), broker, context);
+            }
+            Effect::Find(..) => panic!("the queue was created with offsets"),
+        }
+    }
+
+    /// Calls the leader of `at`. A call to this broker is a message, too, so that it can be held.
+    fn call(
+        &mut self,
+        (at, request): (TopicPartition, ClientRequest),
+        purpose: Purpose,
+        broker: &Surroundings,
+        context: &mut ProcessContext<'_>,
+    ) {
+        let leader = broker.image().partition(at).unwrap().leader;
+        let (number, until) = (FIRST_NUMBER + self.calls, context.now + CALL_MAX);
+        self.calls += 1;
+        // Without a leader, the call ends when the partition gets one.
+        self.awaited.insert(number, Awaited { at, leader, until, purpose });
+        if leader != BrokerId::NONE {
+            context
+                .send(Outgoing::Request(node_of(leader), Message::ClientRequest(number, request)));
+        }
+    }
+}
+
+fn respond((to, number): Requester, response: ClientResponse, context: &mut ProcessContext<'_>) {
+    context.send(Outgoing::Response(to, Message::ClientResponse(number, response)));
+}

@@ -1,0 +1,158 @@
+//! The topics, workers and checks that a history with a queue adds to the course of other histories.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use thalweg_broker::cluster::{ControllerRequest, NewTopic, OFFSETS_TOPIC};
+use thalweg_broker::coordinator::shard_of;
+use thalweg_protocol::{PartitionIndex, TopicPartition};
+use thalweg_test::history::check_queue;
+
+use super::evidence::{count, history_of};
+use super::journal::Journal;
+use super::plan::{GROUP, LETTERS, Layout, QueuePlan};
+use super::worker::Worker;
+use crate::client::{Client, Role};
+use crate::invariants::{CheckResult, ensure};
+use crate::machine::index_of;
+use crate::messages::Node;
+use crate::scenario::{RECOVERY_MAX, TOPIC};
+use crate::topic::TopicPlan;
+use crate::world::World;
+
+/// The longest time for the backlog after the recovery. A key advances by one record for each save.
+const BACKLOG_MAX: Duration = Duration::from_mins(3);
+
+pub struct QueueCourse {
+    pub plan: QueuePlan,
+    pub layout: Layout,
+    /// The deliveries to a script.
+    pub journal: Journal,
+    /// The largest offset of a wall clock so far; `None` unless a clock has jumped.
+    pub wall_offset_ms_max: Option<i64>,
+}
+
+impl World {
+    /// Stores the settings of a queue on the existing topic. Then creates the dead-letter topic, and a shard if there is none.
+    /// Both never lose a record. `place` may choose their brokers.
+    pub fn add_queue(
+        &mut self,
+        plan: QueuePlan,
+        place: impl Fn(NewTopic) -> NewTopic,
+    ) -> CheckResult {
+        self.history.log(Node::Broker(0), || format!("{plan:?}"));
+        let topic = self.topic.clone().unwrap();
+        let letters = TopicPlan {
+            partitions: 1,
+            segment_bytes: 8_000,
+            is_compacted: false,
+            is_synced: true,
+            ..topic
+        };
+        let shards = TopicPlan { is_compacted: true, ..letters.clone() };
+        let mut topics = vec![place(letters.request(LETTERS))];
+        if self.transactions.is_none() {
+            topics.push(place(NewTopic { internal: true, ..shards.request(OFFSETS_TOPIC) }));
+        }
+        let controller = self.controller_mut().unwrap();
+        let configured = controller.change(&plan.request())?;
+        let created =
+            controller.change(&ControllerRequest::CreateTopics { topics, validate_only: false })?;
+        let image = controller.core.image();
+        ensure(!image.group_configs().of(GROUP).is_empty(), || format!("{configured:?}"))?;
+        let topic = |name| image.topic_named(name).unwrap_or_else(|| panic!("{created:?}"));
+        let (source, shards) = (topic(TOPIC), topic(OFFSETS_TOPIC));
+        let layout = Layout {
+            sources: source
+                .partitions
+                .iter()
+                .map(|it| TopicPartition::new(source.id, it.index))
+                .collect(),
+            shard: TopicPartition::new(shards.id, shard_of(GROUP, shards.partitions.len())),
+            letters: TopicPartition::new(topic(LETTERS).id, PartitionIndex::new(0)),
+        };
+        self.partitions.push(layout.letters);
+        self.partitions.extend(self.transactions.is_none().then_some(layout.shard));
+        let journal = Journal::default();
+        self.queue = Some(QueueCourse { plan, layout, journal, wall_offset_ms_max: None });
+        self.check_node(Node::Broker(0))
+    }
+
+    /// A worker that begins at the time `start`.
+    pub fn worker(&self, is_member: bool, start: Duration) -> Role {
+        let QueueCourse { plan, layout, .. } = self.queue.as_ref().unwrap();
+        Role::Worker(Box::new(Worker::new(layout.clone(), plan.is_ordered, is_member, start)))
+    }
+
+    /// Whether the checks of a queue need all records of the partition, so that an operator must delete none.
+    pub fn is_kept_for_queue(&self, at: TopicPartition) -> bool {
+        self.queue.as_ref().is_some_and(|queue| !queue.layout.sources.contains(&at))
+    }
+
+    /// Sets all wall clocks to the clock that was furthest ahead. Otherwise a back-off from that clock would last an hour.
+    pub fn align_clocks(&mut self) {
+        let Some(offset_ms) = self.queue.as_ref().and_then(|it| it.wall_offset_ms_max) else {
+            return;
+        };
+        for machine in &mut self.machines {
+            machine.wall_offset_ms = offset_ms;
+        }
+    }
+
+    /// Waits until the queue has finished all records, and judges what its workers have seen.
+    pub fn judge_queue(&mut self) -> CheckResult {
+        if self.queue.is_none() {
+            return Ok(());
+        }
+        let end = self.now + BACKLOG_MAX;
+        while self.now < end && !self.is_queue_finished() {
+            self.step()?;
+        }
+        let is_finished = self.is_queue_finished();
+        self.run_until(RECOVERY_MAX, "all replicas are in sync again", Self::is_settled)?;
+        let queue = self.queue.as_ref().unwrap();
+        let journals = workers(&self.clients).map(|worker| &worker.journal).chain([&queue.journal]);
+        let delivered: Vec<_> = journals.flat_map(|journal| &journal.delivered).collect();
+        let has_exact_clocks = queue.wall_offset_ms_max.is_none();
+        let history = history_of(
+            (&queue.plan, &queue.layout),
+            &delivered,
+            &self.invariants,
+            has_exact_clocks,
+        );
+        count(&history, &mut self.totals);
+        for occurrence in workers(&self.clients).flat_map(|worker| &worker.occurred) {
+            self.totals.note(*occurrence, 1);
+        }
+        for attempt in &history.attempts {
+            self.history.log_summary(|| format!("{attempt:?}"));
+        }
+        let mut first_of_kind = BTreeMap::new();
+        for anomaly in check_queue(&history) {
+            first_of_kind.entry(anomaly.name()).or_insert_with(|| anomaly.to_string());
+        }
+        ensure(first_of_kind.is_empty(), || {
+            first_of_kind.into_values().collect::<Vec<_>>().join("\n")
+        })?;
+        ensure(is_finished, || format!("the queue does not reach its end\n{}", self.describe()))
+    }
+
+    /// Whether each leader has saved a start offset at the end of its log.
+    fn is_queue_finished(&self) -> bool {
+        let is_finished = |at: &TopicPartition| {
+            let entry = self.invariants.image().partition(*at).filter(|it| it.leader.get() > 0)?;
+            let (epoch, start) =
+                *self.machines[index_of(entry.leader)].replicas()?.queue.starts.get(at)?;
+            let end = i64::try_from(self.invariants.committed(*at).len()).unwrap();
+            Some(epoch == entry.leader_epoch && start.get() >= end)
+        };
+        self.queue.iter().flat_map(|it| &it.layout.sources).all(|at| is_finished(at) == Some(true))
+    }
+}
+
+fn workers(clients: &[Client]) -> impl Iterator<Item = &Worker> {
+    clients.iter().filter_map(|client| match &client.role {
+        Role::Worker(worker) => Some(&**worker),
+        _ => None,
+    })
+}

@@ -1,0 +1,111 @@
+//! Makes the history for the checker from the committed logs and the journals of the workers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use thalweg_protocol::TopicPartition;
+use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::native::Verdict;
+use thalweg_test::history::{DeadLetter, Outcome, QueueHistory, QueuedRecord, RecordState};
+
+use super::journal::{Delivered, id_of, position, time_of};
+use super::plan::{Layout, QueuePlan};
+use crate::expected_log::ExpectedLog;
+use crate::invariants::Invariants;
+use crate::records::{Kind, Record};
+use crate::scenario::TOPIC;
+use crate::totals::{Occurrence, Totals};
+
+/// Without `has_exact_clocks`, no due time is checked.
+pub fn history_of(
+    (plan, layout): (&QueuePlan, &Layout),
+    delivered: &[&Delivered],
+    invariants: &Invariants,
+    has_exact_clocks: bool,
+) -> QueueHistory {
+    let topic = invariants.image().topic_named(TOPIC).unwrap();
+    let is_compacted = topic.configs.get("cleanup.policy").is_some_and(|it| it == "compact");
+    let mut history = QueueHistory::new(plan.is_ordered, plan.attempts_max);
+    for at in &layout.sources {
+        // A save knows only the last epoch of its log, so a queue may skip records that a second unclean election restores.
+        let Some(log) = invariants.expected(*at).filter(|log| !log.has_regained) else { continue };
+        let mut records = queued_records(*at, log, is_compacted);
+        for Delivered { record, due, attempt, .. } in delivered.iter().filter(|it| it.at == *at) {
+            let offset = usize::try_from(record.offset).unwrap();
+            if log.is_lost(offset, record)
+                || log.committed.get(offset).is_some_and(Record::is_unknown)
+            {
+                continue;
+            }
+            let mut attempt = attempt.clone();
+            if has_exact_clocks {
+                records.entry(offset).and_modify(|queued| queued.due = *due);
+            } else if let Some(verdict) = &mut attempt.verdict {
+                verdict.delay = Duration::ZERO;
+            }
+            history.attempts.push(attempt);
+        }
+        history.records.extend(records.into_values());
+    }
+    for record in invariants.committed(layout.letters) {
+        let Kind::Letter { partition, offset, written_ms } = record.kind else {
+            panic!("{record:?} is no dead letter");
+        };
+        history
+            .dead_letters
+            .push(DeadLetter::new(position(partition, offset), time_of(written_ms)));
+    }
+    history
+}
+
+/// The committed records without the markers, by their offsets.
+fn queued_records(
+    at: TopicPartition,
+    log: &ExpectedLog,
+    is_compacted: bool,
+) -> BTreeMap<usize, QueuedRecord> {
+    let (mut records, mut markers, mut later_keys) =
+        (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+    for (offset, record) in log.committed.iter().enumerate().rev() {
+        let is_aborted = match record.kind {
+            Kind::Marker(outcome) => {
+                markers.insert(outcome.pair.id, outcome.marker);
+                continue;
+            }
+            Kind::Transactional { pair, .. } => markers.get(&pair.id) != Some(&Marker::Commit),
+            _ => false,
+        };
+        let key = record.job_key().map(u32::to_be_bytes);
+        let position = position(at.partition.get(), record.offset);
+        let mut queued = QueuedRecord::new(position, id_of(record), key.as_ref().map(|it| &it[..]));
+        if is_aborted {
+            queued.state = RecordState::Aborted;
+        } else if is_compacted && (!later_keys.insert(key) || record.is_tombstone)
+            || offset < log.deleted
+            || record.is_unknown()
+        {
+            queued.state = RecordState::Removed;
+        }
+        records.insert(offset, queued);
+    }
+    records
+}
+
+/// Counts the events that show whether the history proves anything.
+pub fn count(history: &QueueHistory, totals: &mut Totals) {
+    totals.note(Occurrence::DeadLetter, history.dead_letters.len() as u64);
+    for record in &history.records {
+        totals.note(Occurrence::DelayedJob, (!record.due.is_zero()).into());
+        totals.note(Occurrence::AbortedJob, (record.state == RecordState::Aborted).into());
+    }
+    for attempt in &history.attempts {
+        totals.note(Occurrence::RetriedJob, (attempt.number > 1).into());
+        let occurrence = match attempt.verdict.map(|sent| (sent.verdict, sent.outcome)) {
+            Some((Verdict::Accept, Outcome::Ok(_))) => Occurrence::AcceptedJob,
+            Some((_, Outcome::Failed)) => Occurrence::LostLock,
+            Some((_, Outcome::Unknown)) => Occurrence::UnconfirmedVerdict,
+            _ => continue,
+        };
+        totals.note(occurrence, 1);
+    }
+}

@@ -1,0 +1,107 @@
+//! The records that a worker has got, in the terms of the history checker.
+
+use std::fmt;
+use std::time::Duration;
+
+use thalweg_protocol::batch::BatchReader;
+use thalweg_protocol::{DELIVER_AT_HEADER, Offset, TopicPartition};
+use thalweg_queues::{Delivery, Receipt, Response};
+use thalweg_test::history::{self, Attempt, RecordAt, RecordId};
+
+use crate::machine::EPOCH_MS;
+use crate::records::{Record, records_of};
+use crate::scenario::TOPIC;
+
+pub fn position(partition: i32, offset: i64) -> RecordAt {
+    RecordAt::new(history::TopicPartition { topic: TOPIC, partition }, offset)
+}
+
+pub fn id_of(record: &Record) -> RecordId {
+    let [producer, number] =
+        [record.number >> 32, record.number & 0xffff_ffff].map(|it| u32::try_from(it).unwrap());
+    RecordId { producer, number }
+}
+
+/// The time since the start of the history at which a correct wall clock shows these milliseconds.
+pub fn time_of(wall_ms: i64) -> Duration {
+    Duration::from_millis(u64::try_from(wall_ms - EPOCH_MS).unwrap())
+}
+
+/// A delivery that a worker can acknowledge.
+#[derive(Clone, Copy, Debug)]
+pub struct Job {
+    pub at: TopicPartition,
+    pub receipt: Receipt,
+    /// Its index in the journal.
+    index: usize,
+}
+
+pub struct Delivered {
+    pub at: TopicPartition,
+    pub record: Record,
+    /// The time in the record's header, or zero.
+    pub due: Duration,
+    pub attempt: Attempt,
+}
+
+#[derive(Default)]
+pub struct Journal {
+    pub delivered: Vec<Delivered>,
+}
+
+impl Journal {
+    /// Adds the records of a response. `has_lock` tells whether the worker may rely on the lock of a record.
+    pub fn receive(
+        &mut self,
+        response: &Response,
+        (requested, now): (Duration, Duration),
+        has_lock: impl Fn(&Record) -> bool,
+    ) -> Vec<Job> {
+        let mut jobs = Vec::new();
+        for (at, delivery) in &response.partitions {
+            for (record, receipt, due) in delivery.iter().flat_map(decode) {
+                let position = position(at.partition.get(), record.offset);
+                let mut attempt =
+                    Attempt::new(position, id_of(&record), receipt.attempt, requested, now);
+                if has_lock(&record) {
+                    attempt.lock(requested, response.lock);
+                }
+                jobs.push(Job { at: *at, receipt, index: self.delivered.len() });
+                self.delivered.push(Delivered { at: *at, record, due, attempt });
+            }
+        }
+        jobs
+    }
+
+    pub fn attempt(&mut self, job: Job) -> &mut Attempt {
+        &mut self.delivered[job.index].attempt
+    }
+}
+
+/// Each record with its receipt and its due time.
+fn decode(Delivery { records, acquired }: &Delivery) -> Vec<(Record, Receipt, Duration)> {
+    let mut receipts = acquired.iter().flat_map(|range| {
+        let (attempt, leader_epoch) = (range.attempt, range.leader_epoch);
+        let offsets = (range.first.get()..=range.last.get()).map(Offset::new);
+        offsets.map(move |offset| Receipt { offset, attempt, leader_epoch })
+    });
+    let batches = BatchReader::new(records.clone());
+    let dues = batches.flat_map(|batch| batch.unwrap().records().unwrap()).map(|record| {
+        let record = record.unwrap();
+        let header = record.headers.last(DELIVER_AT_HEADER).flatten();
+        header.map_or(Duration::ZERO, |it| time_of(str::from_utf8(it).unwrap().parse().unwrap()))
+    });
+    let with_receipt = |(record, due): (Record, Duration)| {
+        let receipt = receipts.next().filter(|it| it.offset.get() == record.offset);
+        (record, receipt.unwrap_or_else(|| panic!("{record:?} is not among {acquired:?}")), due)
+    };
+    let decoded = records_of(records).zip(dues).map(with_receipt).collect();
+    assert!(receipts.next().is_none(), "a response lacks records of {acquired:?}");
+    decoded
+}
+
+impl fmt::Debug for Journal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} deliveries", self.delivered.len())
+    }
+}

@@ -1,0 +1,21 @@
+//! Histories with a queue: the leaders of the topic run the product's `Queue`, and save its state in the product's shard.
+//!
+//! The seed chooses the settings of the queue, and limits so small that lists are cut, scans pause and slots run out
+//! (`plan`). Workers accept, release, reject, return, renew and forget their jobs, and outlive their locks (`worker`). Some
+//! show receipts, and one is a member as in Kafka's protocol. After the last fault they accept everything, and the queue must
+//! reach the end of its topic (`course`). Then `thalweg_test::history::check_queue` compares what they have seen (`journal`)
+//! with the committed records and dead letters (`evidence`).
+//!
+//! With transactions, the queue reads their output. `defects` plants the defects of queues in fixed schedules.
+
+mod course;
+mod defects;
+mod evidence;
+mod journal;
+mod plan;
+mod script;
+mod worker;
+
+pub use course::QueueCourse;
+pub use plan::{GROUP, LETTERS, QueuePlan};
+pub use worker::Worker;

@@ -1,0 +1,290 @@
+//! A worker: creates the queue, and then acknowledges and acquires records with one request at a time.
+//!
+//! A worker with receipts repeats a verdict until it has a result. A member behaves like a Kafka client: it acknowledges all
+//! its records before it fetches again, repeats nothing, and takes a new member id when a request fails.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+use thalweg_broker::coordinator::Answer;
+use thalweg_protocol::native::Verdict;
+use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_queues::{
+    Acknowledgement, Decision, Fetch, OffsetRange, QueueError, Request, Response,
+};
+use thalweg_test::history::Outcome;
+
+use super::journal::{Job, Journal};
+use super::plan::Layout;
+use crate::client::{AddressedRequest, Leaders};
+use crate::messages::{ClientRequest, ClientResponse};
+use crate::totals::Occurrence;
+use crate::transactions::Reply;
+
+/// The time for which a response waits for saves after its wait for records.
+const SAVE_MAX: Duration = Duration::from_secs(2);
+/// The time without a response after which a request has failed. Longer than any wait and [`SAVE_MAX`].
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
+/// The most jobs of a worker.
+const JOBS_MAX: usize = 6;
+
+#[derive(Debug)]
+struct Work {
+    job: Job,
+    /// The broker that has delivered the job.
+    leader: BrokerId,
+    /// The time of the next acknowledgement.
+    due: Duration,
+    /// The decision that was sent and has no result yet.
+    decision: Option<Decision>,
+    is_repeated: bool,
+}
+
+#[derive(Debug)]
+struct Sent {
+    number: u64,
+    time: Duration,
+    leader: BrokerId,
+    /// In the order of the acknowledgements.
+    works: Vec<Work>,
+}
+
+#[derive(Debug)]
+pub struct Worker {
+    layout: Layout,
+    is_ordered: bool,
+    /// The number in the member id; `None` for a worker with receipts.
+    member: Option<u64>,
+    /// Whether the faults have ended, so that the worker accepts each job at once.
+    is_calm: bool,
+    /// The partition whose leader gets the next request; the shard until the queue exists.
+    at: TopicPartition,
+    next: Duration,
+    works: Vec<Work>,
+    sent: Option<Sent>,
+    pub journal: Journal,
+    pub occurred: Vec<Occurrence>,
+}
+
+impl Worker {
+    pub fn new(layout: Layout, is_ordered: bool, is_member: bool, start: Duration) -> Self {
+        Self {
+            at: layout.shard,
+            layout,
+            is_ordered,
+            member: is_member.then_some(0),
+            is_calm: false,
+            next: start,
+            works: Vec::new(),
+            sent: None,
+            journal: Journal::default(),
+            occurred: Vec::new(),
+        }
+    }
+
+    pub fn calm_down(&mut self, now: Duration) {
+        (self.is_calm, self.next) = (true, now);
+    }
+
+    pub fn run(
+        &mut self,
+        now: Duration,
+        leaders: &mut Leaders,
+        rng: &mut Rng,
+    ) -> Vec<AddressedRequest> {
+        if self.sent.as_ref().is_some_and(|sent| sent.time + ANSWER_TIMEOUT <= now) {
+            self.disconnected();
+            leaders.forget(self.at);
+        }
+        let due = self.works.iter().find(|work| work.due <= now);
+        let is_busy = match self.member {
+            Some(_) => self.works.iter().any(|work| work.due > now),
+            None => due.is_none() && self.works.len() >= JOBS_MAX,
+        };
+        if self.sent.is_some() || now < self.next || is_busy {
+            return Vec::new();
+        }
+        self.at = due.map_or(self.at, |work| work.job.at);
+        let Some((leader, _)) = leaders.find(self.at) else { return Vec::new() };
+        let mut sent = Sent { number: leaders.next_number(), time: now, leader, works: Vec::new() };
+        let request = if self.at == self.layout.shard {
+            self.layout.creation(now)
+        } else {
+            let sources = self.layout.sources.iter().copied();
+            let partitions = sources.filter(|at| leaders.known(*at) == Some(leader)).collect();
+            ClientRequest::Receive(Box::new(self.request(partitions, &mut sent, rng)))
+        };
+        vec![(leader, self.sent.insert(sent).number, request)]
+    }
+
+    /// Acknowledges the jobs that are due in these partitions, and asks for more.
+    fn request(
+        &mut self,
+        partitions: Vec<TopicPartition>,
+        sent: &mut Sent,
+        rng: &mut Rng,
+    ) -> Request {
+        let is_due = |work: &mut Work| work.due <= sent.time && partitions.contains(&work.job.at);
+        let mut acknowledgements = Vec::new();
+        for mut work in self.works.extract_if(.., is_due).collect::<Vec<_>>() {
+            work.decision = work.decision.or_else(|| self.decide(work.job, sent.time, rng));
+            let Some(decision) = work.decision.clone() else { continue };
+            let (Job { at, receipt, .. }, verdicts) = (work.job, vec![decision.verdict]);
+            let range = OffsetRange { first: receipt.offset, last: receipt.offset, verdicts };
+            acknowledgements.push(match self.member {
+                Some(_) => (at, Acknowledgement::Ranges(vec![range])),
+                None => (at, Acknowledgement::Receipt(receipt, decision)),
+            });
+            sent.works.push(work);
+        }
+        let member = self.member.map(|number| format!("member-{number}").into());
+        let closes = member.is_some() && self.works.is_empty() && rng.u8(..10) == 0;
+        self.member = self.member.map(|number| number + u64::from(closes));
+        let is_idle = self.works.is_empty() && sent.works.is_empty();
+        let wait = Duration::from_millis(rng.choice([0, if is_idle { 900 } else { 30 }]).unwrap());
+        let room = JOBS_MAX.saturating_sub(self.works.len());
+        let fetch = (room > 0 && !closes).then(|| Fetch {
+            partitions,
+            records_max: rng.usize(1..=room),
+            bytes_max: rng.choice([1, 1 << 20, 1 << 20]).unwrap(),
+            wait,
+            acquires: member.is_some() || wait.is_zero() || rng.bool(),
+        });
+        Request { member, acknowledgements, fetch, closes, timeout: wait + SAVE_MAX }
+    }
+
+    /// Chooses the verdict on a job. `None` forgets the job, as after a crash.
+    fn decide(&mut self, job: Job, now: Duration, rng: &mut Rng) -> Option<Decision> {
+        let (attempt, has_receipts) = (self.journal.attempt(job), self.member.is_none());
+        let mut delay = None;
+        let verdict = match if self.is_calm { u8::MAX } else { rng.u8(..100) } {
+            0..4 => {
+                attempt.abandon(now);
+                return None;
+            }
+            4..10 => Verdict::Reject,
+            10..20 => Verdict::Release,
+            20..24 if has_receipts => {
+                delay = Some(Duration::from_millis(rng.u64(..800)));
+                Verdict::Release
+            }
+            24..28 if has_receipts => Verdict::Return,
+            28..38 if has_receipts => return Some(Verdict::Renew.into()),
+            _ => Verdict::Accept,
+        };
+        // A wall clock has whole milliseconds.
+        let certain = delay.unwrap_or_default().saturating_sub(Duration::from_millis(1));
+        attempt.send(verdict, certain, now);
+        Some(Decision { verdict, delay, reason: String::new() })
+    }
+
+    /// Returns false if no request waits for this response.
+    pub fn served(
+        &mut self,
+        number: u64,
+        served: &ClientResponse,
+        now: Duration,
+        leaders: &mut Leaders,
+        rng: &mut Rng,
+    ) -> bool {
+        let Some(sent) = self.sent.take_if(|sent| sent.number == number) else { return false };
+        match served {
+            ClientResponse::Received(response) => self.receive(sent, response, now, leaders, rng),
+            ClientResponse::Transaction(reply) if is_created(reply) => {
+                self.at = self.layout.sources[0];
+            }
+            _ => {
+                self.fail(sent);
+                leaders.forget(self.at);
+                self.next = now + Duration::from_millis(rng.u64(50..300));
+            }
+        }
+        true
+    }
+
+    fn receive(
+        &mut self,
+        Sent { time, leader, works, .. }: Sent,
+        response: &Response,
+        now: Duration,
+        leaders: &mut Leaders,
+        rng: &mut Rng,
+    ) {
+        let mut has_progress = response.is_ready;
+        for (mut work, result) in works.into_iter().zip(&response.acknowledged) {
+            let is_renewal = work.decision.as_ref().is_some_and(|it| it.verdict == Verdict::Renew);
+            has_progress |= result.is_ok();
+            if result.is_ok() && work.leader != leader {
+                self.occurred.push(Occurrence::ReceiptAtNextLeader);
+            }
+            match result {
+                Ok(()) | Err(QueueError::LockLost { .. }) if is_renewal => {
+                    if result.is_ok() {
+                        self.occurred.push(Occurrence::RenewedLock);
+                        self.journal.attempt(work.job).lock(time, response.lock);
+                    }
+                    (work.decision, work.due) = (None, now + self.work_time(rng));
+                    self.works.push(Work { is_repeated: false, ..work });
+                }
+                Ok(()) => self.journal.attempt(work.job).end(Outcome::Ok(now)),
+                Err(QueueError::LockLost { .. }) if work.is_repeated => {}
+                Err(QueueError::LockLost { .. }) => {
+                    self.journal.attempt(work.job).end(Outcome::Failed)
+                }
+                Err(QueueError::Unconfirmed | QueueError::Log(_)) => {
+                    leaders.forget(work.job.at);
+                    self.repeat(work);
+                }
+                Err(error) => panic!("the acknowledgement of {work:?} has failed: {error}"),
+            }
+        }
+        for (at, _) in response.partitions.iter().filter(|(_, delivery)| delivery.is_err()) {
+            leaders.forget(*at);
+        }
+        // Without key order, the lock of a member ends with its connection or its leader.
+        let (has_receipts, is_ordered) = (self.member.is_none(), self.is_ordered);
+        let jobs = self.journal.receive(response, (time, now), |record| {
+            has_receipts || is_ordered && record.job_key().is_some()
+        });
+        if jobs.is_empty() && !response.is_ready {
+            self.at = *rng.choice(&self.layout.sources).unwrap();
+            self.next =
+                now + Duration::from_millis(if has_progress { 0 } else { rng.u64(20..300) });
+        }
+        for job in jobs {
+            self.occurred.extend(self.member.map(|_| Occurrence::JobOfMember));
+            let due = now + self.work_time(rng);
+            self.works.push(Work { job, leader, due, decision: None, is_repeated: false });
+        }
+    }
+
+    /// Some jobs take longer than their locks.
+    fn work_time(&self, rng: &mut Rng) -> Duration {
+        let ms_max = if rng.u8(..16) == 0 { 2_500 } else { rng.choice([0, 100]).unwrap() };
+        Duration::from_millis(if self.is_calm { 0 } else { rng.u64(..=ms_max) })
+    }
+
+    fn repeat(&mut self, work: Work) {
+        if self.member.is_none() {
+            self.works.push(Work { is_repeated: true, ..work });
+        }
+    }
+
+    fn fail(&mut self, sent: Sent) {
+        sent.works.into_iter().for_each(|work| self.repeat(work));
+        if let Some(number) = &mut self.member {
+            *number += 1;
+            self.works.clear();
+        }
+    }
+
+    pub fn disconnected(&mut self) {
+        if let Some(sent) = self.sent.take() {
+            self.fail(sent);
+        }
+    }
+}
+
+fn is_created(reply: &Reply) -> bool {
+    matches!(reply, Reply::Shard(Answer::Done(each)) if each.iter().all(|(_, it)| it.is_ok()))
+}
