@@ -2,8 +2,8 @@
 //!
 //! - `commands`: A single `thalweg produce` and a single `thalweg consume --group` continue while three leaders are killed,
 //!   each with a batch in flight: every line arrives once, and in order per key.
-//! - `chaos`: Faults of every kind hit the controller and leaders. A checker judges all that producers, consumers, a group
-//!   and transactional copiers have seen.
+//! - `chaos`: Faults of every kind hit the controller and leaders. A checker judges all that producers, consumers, a group,
+//!   transactional copiers and the workers of a queue have seen.
 //! - `checking`: `cluster check` and `/can-stop` refuse a stop that the cluster cannot afford. `cluster status` and `top` name
 //!   dead and sick brokers without waiting for them.
 //! - `leaders`: Leaders are killed, paused and isolated under load. No acknowledged record is lost, duplicated or reordered, in

@@ -113,7 +113,7 @@ impl Copiers {
         while let Some(ended) = timeout(DEADLINE, self.tasks.join_next()).await.unwrap() {
             ended.unwrap();
         }
-        until_stable(client).await;
+        until_stable(client, &[COPIES]).await;
         self.add_committed_offsets(client).await;
         let Ended { committed, aborted, fenced, unknown } = &*self.ended;
         let [committed, aborted, fenced, unknown] =
@@ -136,10 +136,10 @@ impl Copiers {
     }
 }
 
-/// Waits until the last stable offset of each output partition is at its end.
-async fn until_stable(client: &Client) {
+/// Waits until the last stable offset of each partition of these topics is at its end.
+pub(super) async fn until_stable(client: &Client, topics: &'static [&'static str]) {
     let admin = client.admin();
-    for at in partitions_of(&[COPIES]) {
+    for at in partitions_of(topics) {
         until_async(&format!("no transaction is open in {at}"), async || {
             let stable = admin.last_stable_offset(at.topic, at.partition).await;
             match (stable, admin.list_offset(at.topic, at.partition, OffsetQuery::Latest).await) {
@@ -283,7 +283,7 @@ impl Copier {
 }
 
 /// Starts an instance, which fences all earlier instances of the id.
-async fn start_instance(client: &Client, id: &str) -> TransactionalProducer {
+pub(super) async fn start_instance(client: &Client, id: &str) -> TransactionalProducer {
     let deadline = Instant::now() + DEADLINE;
     loop {
         let builder = client.producer().transaction_timeout(TRANSACTION_TIMEOUT);

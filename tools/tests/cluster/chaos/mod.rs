@@ -1,5 +1,5 @@
-//! Faults of every kind hit three brokers while producers, consumers, a group and transactional copiers run. All that the
-//! clients see goes into a history, which `thalweg_test::history` judges at the end.
+//! Faults of every kind hit three brokers while producers, consumers, a group, transactional copiers and the workers of a
+//! queue run. All that the clients see goes into a history, which `thalweg_test::history` judges at the end.
 //!
 //! `SEED` chooses the faults, their order, their length and the brokers. The run ends after `MINUTES`, or after `N` faults;
 //! without either, after one fault of each kind. The first fault of each kind hits the controller, because a run in which one
@@ -18,6 +18,7 @@ mod progress;
 pub mod readers;
 mod tally;
 pub mod verdict;
+mod workers;
 pub mod writers;
 
 use std::time::Duration;
@@ -35,6 +36,7 @@ use faults::{Chaos, Plan, Target};
 use readers::Readers;
 use tally::Tally;
 use verdict::Verdict;
+use workers::Workers;
 use writers::Writers;
 
 /// A topic that is acknowledged when it is synced on disk, and one that is acknowledged when it is in memory.
@@ -110,6 +112,8 @@ async fn clients_see_no_anomaly() {
     let writers = Writers::start(&client, &journal).await;
     let readers = Readers::start(&client, &journal, random.fork()).await;
     let copiers = Copiers::start(&client, &journal).await;
+    // A generator of its own, so that a seed keeps its faults.
+    let workers = Workers::start(&client, Rng::with_seed(seed)).await;
     writers.go_on().await;
 
     let mut chaos = Chaos::new(&mut cluster, disks.as_ref(), &writers, &journal);
@@ -119,6 +123,7 @@ async fn clients_see_no_anomaly() {
     let sent = writers.finish().await;
     readers.finish(&client).await;
     copiers.finish(&client).await;
+    workers.finish(&client).await;
     for place in 0..BROKERS {
         // Consumers read from leaders, so this compares the copies of all brokers.
         lead(&client.admin(), &ALL_TOPICS, place).await;

@@ -1,0 +1,120 @@
+//! A queue is refused below metadata version 5, and starts after the version is raised.
+
+use std::path::Path;
+use std::time::Duration;
+
+use thalweg_client::{
+    Acknowledgement, Client, CommitOffset, Delivery, ErrorCode, NewQueue, NewTopic, Queue, Record,
+    Verdict,
+};
+use thalweg_harness::{DEADLINE, program, run, until, until_async};
+
+use super::{NEW_VERSION, STATUS, UPGRADE, old_program, version};
+use crate::brokers::{BROKERS, Cluster, in_sync, voters};
+
+const TOPIC: &str = "jobs";
+const GROUP: &str = "mailers";
+
+fn plain_queue() -> NewQueue {
+    NewQueue::new(GROUP).topic(TOPIC)
+}
+
+fn ordered_queue() -> NewQueue {
+    plain_queue()
+        .setting("share.ordering", "key")
+        .setting("share.record.lock.duration.ms", "600000")
+}
+
+/// Restarts a broker with this binary, or with the built binary.
+async fn restart(cluster: &mut Cluster, place: usize, program: Option<&Path>) {
+    cluster.stop_one(place);
+    cluster.install(place, program);
+    cluster.start_one(place);
+    let admin = cluster.client().admin();
+    voters(&admin).await;
+    for topic in [TOPIC, "__consumer_offsets"] {
+        in_sync(&admin, topic).await;
+    }
+}
+
+/// The settings and the kind of the group are separate records, and each must be refused.
+async fn assert_refused(client: &Client) {
+    for queue in [plain_queue(), ordered_queue()] {
+        let error = client.admin().create_queue(queue).await.unwrap_err();
+        assert!(error.to_string().contains("thalweg cluster upgrade"), "{error}");
+    }
+    let error = client.admin().describe_queue(GROUP).await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::GroupKind), "{error}");
+}
+
+/// Receives the next record, which must be the only available record.
+async fn take(queue: &Queue, value: &str) -> Delivery {
+    let mut deliveries = queue.receive(10, DEADLINE).await.unwrap();
+    let values: Vec<_> = deliveries.iter().map(|it| it.record.value.as_deref()).collect();
+    assert_eq!(values, [Some(value.as_bytes())]);
+    deliveries.remove(0)
+}
+
+async fn accept(queue: &Queue, delivery: &Delivery) {
+    let acceptance = Acknowledgement::new(&delivery.receipt, Verdict::Accept);
+    queue.acknowledge([acceptance]).await.remove(0).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the earlier release"]
+async fn queue_starts_after_the_version_is_raised() {
+    let old = old_program();
+    let mut cluster = Cluster::start_release(&old);
+    let client = cluster.client();
+    let admin = client.admin();
+    voters(&admin).await;
+    admin.create_topic(NewTopic::new(TOPIC).partitions(1)).await.unwrap();
+    let producer = client.producer().build().await.unwrap();
+    for value in ["consumed", "first", "second"] {
+        producer.send(Record::to(TOPIC).key("k").value(value)).await.unwrap().await.unwrap();
+    }
+    admin.commit_group_offsets(GROUP, [CommitOffset::new(TOPIC, 0, 1)]).await.unwrap();
+
+    for place in 0..BROKERS {
+        restart(&mut cluster, place, None).await;
+    }
+    assert_refused(&cluster.client()).await;
+    // The refused requests have written nothing that the earlier release cannot read.
+    restart(&mut cluster, 0, Some(&old)).await;
+    assert!(cluster.client().admin().create_queue(ordered_queue()).await.is_err());
+    restart(&mut cluster, 0, None).await;
+
+    until("the version is raised", || cluster.run(UPGRADE).code == 0).await;
+    for place in 0..BROKERS {
+        let broker = cluster.broker(place);
+        until("each broker knows", || version(broker.run(STATUS)) == NEW_VERSION).await;
+    }
+    // The group of the earlier release becomes a queue at its offset.
+    let client = cluster.client();
+    client.admin().create_queue(ordered_queue()).await.unwrap();
+    let queue = client.queue(GROUP);
+    let first = take(&queue, "first").await;
+
+    cluster.kill_all();
+    cluster.start_together(&[0, 1, 2]);
+    voters(&client.admin()).await;
+    for topic in [TOPIC, "__consumer_offsets"] {
+        in_sync(&client.admin(), topic).await;
+    }
+    assert!(queue.receive(10, Duration::from_millis(500)).await.unwrap().is_empty());
+    accept(&queue, &first).await;
+    accept(&queue, &take(&queue, "second").await).await;
+    until_async("the queue has finished all records", async || {
+        let offsets = client.admin().group_offsets(GROUP).await.ok()?;
+        (offsets[0].offset.get() == 3).then_some(())
+    })
+    .await;
+
+    // The command line of the earlier release shows the queue as a consumer group.
+    for args in [&["group", "list"][..], &["group", "describe", GROUP]] {
+        let mut command = program(&old);
+        command.args(args).args(["--broker", &cluster.address(0), "--timeout", "1m"]);
+        let shown = run(&mut command, b"").good().stdout;
+        assert!(shown.contains(GROUP), "{shown}");
+    }
+}
