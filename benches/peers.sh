@@ -8,6 +8,7 @@
 #   TLS=1 benches/peers.sh             librdkafka's rows with TLS, also between brokers; needs OpenSSL's headers
 #   ROWS='flushed' benches/peers.sh    the rows whose names match
 #   ROWS=production benches/peers.sh   latency and cost of a record with 1,000 partitions; see peers/production.sh
+#   ROWS=queues benches/peers.sh       workers that share the backlog of a queue
 #   THALWEG=PATH benches/peers.sh      this binary instead of a new release build
 #   RECORDS=20000 ROUND_MS=300 WARM_UPS_MAX=1 benches/peers.sh    less of everything: to see whether it works
 #
@@ -27,6 +28,7 @@
 #     time for each stream, because such a batch shares its syncs. The other rows of throughput use fast batch publishing,
 #     which streams messages and acknowledges 500 at once. Rows at a fixed rate publish asynchronously.
 #   - NATS is read by pull consumers that send no acknowledgements, as Thalweg's consumer commits no offsets.
+#   - In a queue, each NATS worker pulls from one stream, and does not wait for the confirmation of its acknowledgements.
 #   - Rows without a fair equivalent are left out: batches of 16 KB, 1,000 partitions, transactions and `production`.
 #
 # If a side does not start, or its client fails or misses the deadline of a round, the tables give the reason. The other side
@@ -69,7 +71,8 @@ records=${RECORDS:-1500000}
 deadline_seconds=${DEADLINE_SECONDS:-$((240 + round_ms / 100))}
 
 # client | kind | name | record bytes | records, or records a second | batch bytes | flushed? | partitions
-# Rows with the client `own` run only with CLIENTS=own. In rows that are flushed by `ours`, Kafka keeps its default.
+# Rows of a queue go on with: workers | records in a fetch
+# Rows with the client `own` run only with CLIENTS=own. In rows that are flushed by `ours`, the peer keeps its default.
 one_broker=(
     "c|produce|produce 1 KiB, batches of 256 KB|1024|$records|262144|no|4"
     "c|produce|produce 1 KiB, batches of 16 KB|1024|$((records / 2))|16384|no|4"
@@ -86,6 +89,8 @@ one_broker=(
     "c|rate|1 KiB at a fixed rate over 1,000 partitions|1024|2500|0|no|1000"
     "c|transact|transactions of ten records|100|10|0|ours|2"
     "java|transact|transactions of ten records, Java|100|10|0|ours|2"
+    "c|queue|queues: 8 workers, 500 records in a fetch|1024|$((records / 3))|0|ours|3|8|500"
+    "c|queue|queues: 100 workers, one record in a fetch and in a batch|1024|$((records / 15))|0|ours|3|100|1"
 )
 three_brokers=(
     "c|produce|three brokers: produce 1 KiB, batches of 1 MB|1024|$((records / 3))|1000000|no|4"
@@ -99,10 +104,11 @@ three_brokers=(
 
 # select_row <row>: sets the variables of the row, and tells whether the row is asked for and suits the peer and the clients.
 select_row() {
-    IFS='|' read -r client kind name size count batch flushed partitions <<<"$1"
+    IFS='|' read -r client kind name size count batch flushed partitions workers fetch <<<"$1"
     [[ $name =~ ${ROWS:-.} ]] || return
     case $clients/$client/$kind in same/own/* | own/java/* | own/*/transact) return 1 ;; esac
     case $peer/$batch/$partitions in nats/16384/* | nats/*/1000) return 1 ;; esac
+    [ "$peer/$clients/$kind" != kafka/own/queue ] || return
     [[ -z ${TLS:-} || $client = c ]]
 }
 

@@ -116,23 +116,24 @@ static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *record, vo
     __atomic_add_fetch(&delivered, 1, __ATOMIC_RELEASE);
 }
 
-// client <type> <names and values of settings>...: the list ends with NULL.
-static rd_kafka_t *client(rd_kafka_type_t type, ...) {
+// configure <names and values of settings>: the list ends with NULL.
+static rd_kafka_conf_t *configure(const char *const *pairs) {
     char error[512];
-    const char *name;
-    va_list args;
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    va_start(args, type);
-    while ((name = va_arg(args, const char *)))
-        if (rd_kafka_conf_set(conf, name, va_arg(args, const char *), error, sizeof(error)))
+    for (; *pairs; pairs += 2)
+        if (rd_kafka_conf_set(conf, pairs[0], pairs[1], error, sizeof(error)))
             fail("%s", error);
-    va_end(args);
     if (rd_kafka_conf_set(conf, "bootstrap.servers", setting("address"), error, sizeof(error)))
         fail("%s", error);
     const char *ca_file = getenv("CA_FILE");
     if (ca_file && (rd_kafka_conf_set(conf, "security.protocol", "SSL", error, sizeof(error)) ||
                     rd_kafka_conf_set(conf, "ssl.ca.location", ca_file, error, sizeof(error))))
         fail("%s", error);
+    return conf;
+}
+
+static rd_kafka_t *client_of(rd_kafka_type_t type, rd_kafka_conf_t *conf) {
+    char error[512];
     if (type == RD_KAFKA_PRODUCER)
         rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     rd_kafka_t *made = rd_kafka_new(type, conf, error, sizeof(error));
@@ -140,6 +141,9 @@ static rd_kafka_t *client(rd_kafka_type_t type, ...) {
         fail("%s", error);
     return made;
 }
+
+// client <type> <names and values of settings>...: the list ends with NULL.
+#define client(type, ...) client_of(type, configure((const char *[]){__VA_ARGS__}))
 
 // Waits for the response to a request that creates or deletes the topic.
 static void await_topic(rd_kafka_queue_t *queue) {

@@ -31,9 +31,10 @@ within_deadline() { timeout --foreground --kill-after 10 "$deadline_seconds" "$@
 # drive <side>
 drive() {
     local settings=("$kind" "size=$size" "records=$count" "rate=$count" "batch=$batch" "flushed=$(flushes "$1")"
-        "partitions=$partitions" "millis=$round_ms" "address=${address_of[$1]}" "pids=${pids_of[$1]}")
+        "partitions=$partitions" "workers=$workers" "fetch=$fetch" "millis=$round_ms" "address=${address_of[$1]}"
+        "pids=${pids_of[$1]}")
     case $clients/${product_of[$1]}/$client in
-        own/thalweg/*) thalweg_client "$1" ;;
+        own/thalweg/*) if [ "$kind" = queue ]; then thalweg_workers "$1"; else thalweg_client "$1"; fi ;;
         own/nats/*) within_deadline "$nats_programs/workload" "${settings[@]}" ;;
         own/kafka/* | */java) java_client "${settings[@]}" ;;
         *) within_deadline "$work/workload" "${settings[@]}" ;;
@@ -74,6 +75,14 @@ thalweg_client() {
     [[ $kind =~ produce|consume ]] || latencies="$(field p50) $(field p99) $(field p999)"
     echo "$(field records_per_second) $(field records) $(calculate "$(cpu_seconds broker) / $share")" \
         "$(cpu_seconds client) $latencies"
+}
+
+# thalweg_workers <side>: the report has the four figures in the order of the line. Its CPU time is that of the first broker.
+thalweg_workers() {
+    within_deadline "${binary_of[$1]}" bench queue --only workers --workers "$workers" --jobs "$fetch" --records "$count" \
+        --duration "${round_ms}ms" --broker "${address_of[$1]}" --http "${http_of[$1]%% *}" --partitions "$partitions" \
+        --record-size "$size" --data-dir "$work" --output json >"$work/report.json" || return
+    grep -o '"value":[0-9.e+-]*' "$work/report.json" | cut -d : -f 2 | paste -sd ' '
 }
 
 # field <name>: the first number of this name in the report of `thalweg bench`.

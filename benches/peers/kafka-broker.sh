@@ -40,6 +40,8 @@ log.dirs=$work/kafka-$1
 offsets.topic.replication.factor=1
 transaction.state.log.replication.factor=$3
 transaction.state.log.min.isr=$(($3 < 2 ? 1 : 2))
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
 group.initial.rebalance.delay.ms=0
 $(printf '%s\n' "${kafka_settings[@]}")
 END

@@ -45,7 +45,7 @@ await_deletion() {
 # gets faster than new memory.
 settle() {
     local bytes=$((256 << 20))
-    [[ ! $kind =~ produce|consume ]] || bytes=$((size * count * brokers * 5 / 4))
+    [[ ! $kind =~ produce|consume|queue ]] || bytes=$((size * count * brokers * 5 / 4))
     sync -f "$work"
     dd if=/dev/zero of="$work/warm" bs=256K count=$((bytes / 262144)) status=none
     rm "$work/warm"
@@ -63,7 +63,7 @@ run_round() {
     rounds[$1]+=$figures$'\n'
     echo "$name | $1 | $figures" >>"$results/rounds.txt"
     awk -v side="$1" -v size="$size" '
-        NF == 4 { printf "  %s: %.0f MB/s\n", side, $1 * size / 1e6 }
+        NF == 4 { printf "  %s: %.0f MB/s, %.0f records/s\n", side, $1 * size / 1e6, $1 }
         NF > 4 { printf "  %s: %.0f records/s, p50 %.0f µs, p99 %.0f µs\n", side, $1, $5, $6 }' <<<"$figures"
     await_deletion "$1" || fail_side "$1" "round $2: the logs of the deleted topic were still there after two minutes"
 }

@@ -2,7 +2,7 @@
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of peers.sh share its variables
 
-throughput_rows='' latency_rows='' transaction_rows='' production_table='' remarks=''
+throughput_rows='' latency_rows='' transaction_rows='' queue_rows='' production_table='' remarks=''
 
 # figure <decimals> <side> <expression of awk over a round's line>
 figure() {
@@ -43,6 +43,12 @@ add_transaction_row() {
     transaction_rows+=" | $(figure 0 "$peer" "\$5") | $(figure 0 thalweg "\$5") | $warm_ups |"$'\n'
 }
 
+add_queue_row() {
+    local cpu="\$3 / \$2 * 1e6"
+    queue_rows+="| $name | $(figure 0 "$peer" "\$1") | $(figure 0 thalweg "\$1") | $(ratio "\$1")"
+    queue_rows+=" | $(figure 1 "$peer" "$cpu") | $(figure 1 thalweg "$cpu") | $warm_ups |"$'\n'
+}
+
 # Rewrites the file after each row, so that a run that is interrupted later leaves its results.
 add_row() {
     local side
@@ -50,6 +56,7 @@ add_row() {
     case $kind in
         produce | consume) add_throughput_row ;;
         transact) add_transaction_row ;;
+        queue) add_queue_row ;;
         *) for side in "${sides[@]}"; do add_latency_row "$side"; done ;;
     esac
     for side in "${sides[@]}"; do
@@ -78,6 +85,11 @@ write_tables() {
         echo "|---|--:|--:|--:|--:|--:|--:|"
         echo "$transaction_rows"
     fi
+    if [ -n "$queue_rows" ]; then
+        echo "| workload | $other, records/s | Thalweg, records/s | Thalweg / $other | $other's CPU, µs a record | Thalweg's CPU, µs a record | warm-up rounds |"
+        echo "|---|--:|--:|--:|--:|--:|--:|"
+        echo "$queue_rows"
+    fi
     [ -z "$production_table" ] || printf '%s\n\n' "$production_table"
     if [ -n "$failure_rows" ]; then
         echo "| failed workload | broker | reason |"
@@ -86,6 +98,6 @@ write_tables() {
     fi
     [ -z "$remarks" ] || echo "$remarks"
     echo "${version_of[$peer]} and ${version_of[thalweg]} on $(nproc) cores, kernel $(uname -r); $driven."
-    [ -n "$throughput_rows$latency_rows$transaction_rows" ] || return 0
+    [ -n "$throughput_rows$latency_rows$transaction_rows$queue_rows" ] || return 0
     echo "Medians of the three rounds after the warm-up. CPU is the time of all brokers; flushed is synced before the answer."
 }

@@ -1,9 +1,11 @@
 // One workload for a broker that speaks Kafka's protocol, with librdkafka, as a single line of figures of the measured part:
 //
-//   workload produce|consume|ack|read|rate|transact <settings, as name=value>
+//   workload produce|consume|ack|read|rate|transact|queue <settings, as name=value>
 //
 // clients.sh describes the line. The topic is created before and deleted after, with a replica on each broker. Each workload
 // first warms up the client and its connections.
+
+#include <stdatomic.h>
 
 #include "client.h"
 
@@ -236,6 +238,117 @@ static void run_at_rate(void) {
     rd_kafka_destroy(producer);
 }
 
+// The state that the workers of a queue share. `received` counts first deliveries, and `joined` the workers that have had one.
+static struct {
+    char name[32];
+    atomic_long received, joined;
+    atomic_bool is_paused, is_stopped;
+} group;
+
+static void start_group_at_earliest(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
+    size_t count;
+    rd_kafka_ConfigResource_t *resource = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_GROUP, group.name);
+    if (rd_kafka_ConfigResource_add_incremental_config(resource, "share.auto.offset.reset", RD_KAFKA_ALTER_CONFIG_OP_TYPE_SET,
+                                                       "earliest"))
+        fail("cannot choose the start of the queue");
+    rd_kafka_IncrementalAlterConfigs(admin, &resource, 1, NULL, queue);
+    rd_kafka_event_t *event = rd_kafka_queue_poll(queue, 60000);
+    if (!event || rd_kafka_event_error(event))
+        fail("group: %s", event ? rd_kafka_event_error_string(event) : "no response within a minute");
+    const rd_kafka_ConfigResource_t **results =
+        rd_kafka_IncrementalAlterConfigs_result_resources(rd_kafka_event_IncrementalAlterConfigs_result(event), &count);
+    if (count != 1 || rd_kafka_ConfigResource_error(results[0]))
+        fail("group: %s", count == 1 ? rd_kafka_ConfigResource_error_string(results[0]) : "not in the response");
+    rd_kafka_event_destroy(event);
+    rd_kafka_ConfigResource_destroy(resource);
+}
+
+static rd_kafka_share_t *share_consumer(void) {
+    char error[512];
+    const char *pairs[] = {"group.id", group.name, "max.poll.records", setting("fetch"), "log_level", "3", NULL};
+    rd_kafka_share_t *consumer = rd_kafka_share_consumer_new(configure(pairs), error, sizeof(error));
+    if (!consumer)
+        fail("%s", error);
+    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_add(topics, TOPIC, RD_KAFKA_PARTITION_UA);
+    if (rd_kafka_share_subscribe(consumer, topics))
+        fail("cannot subscribe");
+    rd_kafka_topic_partition_list_destroy(topics);
+    return consumer;
+}
+
+// Each poll accepts the records of the previous poll.
+static void *work(void *consumer) {
+    for (int has_joined = 0; !group.is_stopped;) {
+        rd_kafka_messages_t *records = NULL;
+        long first_deliveries = 0;
+        while (group.is_paused)
+            usleep(5000);
+        rd_kafka_error_t *error = rd_kafka_share_poll(consumer, 100, &records);
+        if (error)
+            fail("cannot receive: %s", rd_kafka_error_string(error));
+        for (size_t index = 0; index < rd_kafka_messages_count(records); index++) {
+            rd_kafka_message_t *record = rd_kafka_messages_get(records, index);
+            if (record->err || record->len != size)
+                fail("record of %zu bytes instead of %zu: %s", record->len, size, rd_kafka_err2str(record->err));
+            first_deliveries += rd_kafka_message_delivery_count(record) == 1;
+        }
+        rd_kafka_messages_destroy(records);
+        group.received += first_deliveries;
+        if (first_deliveries && !has_joined)
+            group.joined += has_joined = 1;
+    }
+    rd_kafka_share_destroy(consumer);
+    return NULL;
+}
+
+// Waits until the workers have received so many records, but not beyond the deadline.
+static void await_received(long records, long deadline) {
+    while (group.received < records && now() < deadline)
+        usleep(1000);
+}
+
+// Kafka assigns partitions only with a later heartbeat. So the warm-up lasts until every worker has received a record.
+static void warm_up_workers(rd_kafka_t *producer, long workers) {
+    for (long sent = 0, started = now(), deadline = started + 60000000000L;
+         group.joined < workers || now() - started < warm_up_nanos;) {
+        sent += send_all(producer, workers * number("fetch"), LONG_MAX);
+        await_received(sent, deadline);
+        if (now() > deadline)
+            fail("after a minute, %ld of %ld workers have received %ld of %ld records", group.joined, workers, group.received, sent);
+    }
+}
+
+// Share consumers work off a backlog. A batch has at most the records of one fetch, because Kafka acquires whole batches.
+static void run_queue(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
+    long workers = number("workers");
+    pthread_t threads[workers];
+    rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "acks", "all", "batch.num.messages", setting("fetch"), NULL);
+    snprintf(group.name, sizeof(group.name), "workers-%ld", now());
+    start_group_at_earliest(admin, queue);
+    for (long index = 0; index < workers; index++)
+        if (pthread_create(&threads[index], NULL, work, share_consumer()))
+            fail("cannot start worker %ld", index);
+    warm_up_workers(producer, workers);
+    group.is_paused = 1;
+    long expected = group.received;
+    expected += send_all(producer, number("records"), LONG_MAX);
+
+    struct usage before = usage();
+    long received_before = group.received;
+    group.is_paused = 0;
+    await_received(expected, now() + measured_nanos);
+    long received = group.received - received_before;
+    if (!received)
+        fail("the workers have received no record of the backlog");
+    print_work(before, rate_since(before, received), received);
+
+    group.is_stopped = 1;
+    for (long index = 0; index < workers; index++)
+        pthread_join(threads[index], NULL);
+    rd_kafka_destroy(producer);
+}
+
 static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
     rd_kafka_DeleteTopic_t *topic = rd_kafka_DeleteTopic_new(TOPIC);
     rd_kafka_DeleteTopics(admin, &topic, 1, NULL, queue);
@@ -245,7 +358,7 @@ static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
 
 int main(int count, char **args) {
     if (count < 2)
-        fail("usage: workload produce|consume|ack|read|rate|transact NAME=VALUE...");
+        fail("usage: workload produce|consume|ack|read|rate|transact|queue NAME=VALUE...");
     prepare(args + 2);
     measured_nanos = number("millis") * 1000000L;
     warm_up_nanos = measured_nanos / 4;
@@ -266,6 +379,8 @@ int main(int count, char **args) {
         run_at_rate();
     else if (!strcmp(args[1], "transact"))
         run_transactions();
+    else if (!strcmp(args[1], "queue"))
+        run_queue(admin, queue);
     else
         fail("unknown workload: %s", args[1]);
     putchar('\n');

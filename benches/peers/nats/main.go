@@ -1,6 +1,6 @@
 // One workload for NATS JetStream, with its own client, as a single line of figures of the measured part:
 //
-//	workload produce|consume|ack|read|rate <settings, as name=value>
+//	workload produce|consume|ack|read|rate|queue <settings, as name=value>
 //
 // clients.sh describes the line. Each partition is a stream with a replica on each server. The streams are created before and
 // deleted after. Each workload first warms up the client and its connections.
@@ -21,6 +21,7 @@ var workloads = map[string]func(*bench) string{
 	"ack":     (*bench).untilAcknowledged,
 	"read":    (*bench).untilRead,
 	"rate":    (*bench).atRate,
+	"queue":   (*bench).queue,
 }
 
 type settings map[string]string
@@ -35,7 +36,7 @@ type bench struct {
 
 func main() {
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		fail("usage: workload produce|consume|ack|read|rate NAME=VALUE...")
+		fail("usage: workload produce|consume|ack|read|rate|queue NAME=VALUE...")
 	}
 	b := bench{settings: settings{}}
 	for _, argument := range os.Args[2:] {

@@ -24,9 +24,10 @@ struct Backlog {
     end: CancellationToken,
 }
 
-/// The measured time includes the start of the workers, because a worker locks records at once.
+/// The workers join before the backlog is written, so the locks of their first jobs are not measured.
 pub(super) async fn measure(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     let (args, jobs) = (site.args, usize::from(site.args.jobs));
+    let workers = try_join_all((0..args.workers).map(|_| site.worker(jobs))).await?;
     let keys = (0..args.records).zip((0..args.keys).cycle()).map(|(_, key)| key);
     site.fill(keys, args.record_size, None).await?;
     let (accepted, end) = (AtomicU64::new(0), CancellationToken::new());
@@ -36,7 +37,6 @@ pub(super) async fn measure(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     let (brokers_before, own_before) =
         (site.target.usage().await?, process_cpu(std::process::id()));
     let started = Started::now();
-    let workers = try_join_all((0..args.workers).map(|_| site.worker(jobs))).await?;
     let tasks: JoinSet<_> =
         workers.into_iter().map(|worker| work(worker, jobs, Arc::clone(&backlog))).collect();
     if tokio::time::timeout(args.duration, backlog.end.cancelled()).await.is_err() {
