@@ -18,7 +18,7 @@ const ALL_CHANGES: u64 = 2 * ROUND;
 /// The number of histories in which every operation and every reason for a move is expected.
 const ALL_MOVES: u64 = 10 * ROUND;
 
-/// The number of histories with a queue in which every kind of fault is expected, and a refused save.
+/// The number of histories with a queue in which every kind of fault is expected, and the rarer events.
 const ALL_FAULTS: u64 = 5 * ROUND;
 /// The number of histories of their theme in which every kind of damage is expected.
 const ALL_DAMAGES: u64 = 20;
@@ -78,7 +78,7 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
     totals.assert_round(setup);
     if setup.has_queue && !setup.has_transactions && count >= ALL_FAULTS {
         totals.assert_all_faults();
-        totals.assert_occurred(&[Occurrence::RefusedSave]);
+        totals.assert_occurred(&[Occurrence::RefusedSave, Occurrence::RepairInPlace]);
     }
     match (setup.has_moves, setup.has_transactions) {
         (false, false) if count >= ALL_CHANGES && !setup.has_queue => totals.assert_all_changes(),

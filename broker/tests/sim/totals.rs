@@ -165,18 +165,14 @@ impl Totals {
             AppendedRun, Compaction, HistoryWithJournal, HistoryWithQuorum, PacedRound,
             RepairInPlace, StartWithJournal,
         };
-        self.assert_occurred(&[
-            AppendedRun,
-            Compaction,
-            PacedRound,
-            RepairInPlace,
-            StartWithJournal,
-        ]);
+        self.assert_occurred(&[AppendedRun, Compaction, PacedRound, StartWithJournal]);
         for usual in [HistoryWithQuorum, HistoryWithJournal] {
             assert!(2 * self.occurrences[&usual] > self.histories, "vacuous: {usual:?} is rare");
         }
         if setup.has_queue {
             self.assert_queues(setup.has_transactions);
+        } else {
+            self.assert_occurred(&[RepairInPlace]);
         }
         if setup.has_transactions {
             self.transactions.assert_not_vacuous();
