@@ -54,10 +54,15 @@ fn defects_of_the_quorum_are_caught() {
             (
                 Driver(DriverDefect::KeepSessions),
                 Theme::Controllers,
-                10,
+                26,
                 "after a change of controllers",
             ),
-            (Driver(DriverDefect::ApplyOutdatedPlan), Theme::Controllers, 5, "was last changed by"),
+            (
+                Driver(DriverDefect::ApplyOutdatedPlan),
+                Theme::Controllers,
+                11,
+                "was last changed by",
+            ),
             (
                 Driver(DriverDefect::AnswerUnconfirmed),
                 Theme::Controllers,
@@ -68,7 +73,7 @@ fn defects_of_the_quorum_are_caught() {
             (
                 Driver(DriverDefect::ElectWithoutLastEntry),
                 Theme::Controllers,
-                1,
+                0,
                 "committed in place of",
             ),
         ],
@@ -84,8 +89,8 @@ fn defects_of_replication_are_caught() {
             (Product(Defect::ForgetAbsentReplicas), Theme::Absence, 0, "and still has"),
             (Product(Defect::KeepHighWatermark), Theme::Absence, 0, "is outside the log"),
             // The follower never catches up. The deadline is in simulated time.
-            (Product(Defect::SendMergedBatchAsIs), Theme::Absence, 4, "all replicas are in sync"),
-            (Product(Defect::LagByPresentEnd), Theme::Load, 2, "is removed for lag"),
+            (Product(Defect::SendMergedBatchAsIs), Theme::Absence, 19, "all replicas are in sync"),
+            (Product(Defect::LagByPresentEnd), Theme::Load, 0, "is removed for lag"),
         ],
     );
 }
@@ -96,8 +101,13 @@ fn defects_of_moves_are_caught() {
     check(
         |theme| Setup::of(theme).with_moves(),
         &[
-            (Product(Defect::DeleteMovedFolderEarly), Theme::Absence, 2, "has deleted its folder"),
-            (Product(Defect::FinishBeforeInSync), Theme::Restarts, 4, "ends a move before its new"),
+            (Product(Defect::DeleteMovedFolderEarly), Theme::Absence, 14, "has deleted its folder"),
+            (
+                Product(Defect::FinishBeforeInSync),
+                Theme::Restarts,
+                11,
+                "ends a move before its new",
+            ),
         ],
     );
 }
@@ -112,9 +122,9 @@ fn defects_of_transactions_are_caught() {
             (Product(Defect::CompactMarkerBeforeData), Theme::Absence, 0, "removed the marker"),
             (Product(Defect::CompactMarkerByKey), Theme::Absence, 0, "removed the marker"),
             (Product(Defect::CompactMarkerOfAbsentReplica), Theme::Absence, 0, "a reader gets"),
-            (Product(Defect::SearchAbortsInOneSegment), Theme::Absence, 0, "has removed Record"),
-            (Product(Defect::CompactOpenTransaction), Theme::Absence, 2, "has removed Record"),
-            (Product(Defect::StartOverWithoutMarkers), Theme::Deletions, 5, "a replay ends with"),
+            (Product(Defect::SearchAbortsInOneSegment), Theme::Absence, 1, "has removed Record"),
+            (Product(Defect::CompactOpenTransaction), Theme::Absence, 0, "has removed Record"),
+            (Product(Defect::StartOverWithoutMarkers), Theme::Deletions, 13, "a replay ends with"),
         ],
     );
 }
