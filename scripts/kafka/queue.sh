@@ -24,7 +24,7 @@ kills=${KILLS:-10}
 read -r -a workers <<<"${WORKERS:-java librdkafka franz-go thalweg curl}"
 results=$PWD/target/queue-kills
 thalweg=${THALWEG:-target/debug/thalweg}
-partitions=3 keys=60 attempts_max=5 deadline_seconds=120
+partitions=3 keys=60 backlog_max=600 attempts_max=5 deadline_seconds=120
 producer_pid=''
 declare -A pid_of
 
@@ -62,10 +62,13 @@ await() {
     done
 }
 
-# feed: prints two records of each key every second, so that the second record always has to wait for the first.
+# feed: prints two records of each key every second, so that the second record always has to wait for the first. Pauses while
+# the workers are far behind.
 feed() {
-    local number=0 key plan
-    while [ -e "$work/feeding" ]; do
+    local number=0 key plan delivered
+    while [ -e "$work/feeding" ] && sleep 1; do
+        delivered=$(cut -d ' ' -f 4 "$results/deliveries.txt" | sort -u | wc -l)
+        [ $((number * keys - delivered)) -lt "$backlog_max" ] || continue
         for _ in 1 2; do
             for ((key = 0; key < keys; key++)); do
                 case $((RANDOM % 100)) in
@@ -79,7 +82,6 @@ feed() {
             done
             number=$((number + 1))
         done
-        sleep 1
     done
 }
 
