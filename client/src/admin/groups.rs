@@ -106,9 +106,14 @@ impl Admin {
     /// Describes a group. The log ends come from the partitions' leaders; where one does not
     /// respond, the lag is -1.
     pub async fn describe_group(&self, group: &str) -> Result<DescribedGroup, AdminError> {
+        Ok(self.describe_group_or_queue(group).await?.group)
+    }
+
+    /// Like [`Self::describe_group`], with the figures of the group if it is a queue.
+    pub async fn describe_group_or_queue(&self, group: &str) -> Result<GroupDetails, AdminError> {
         let mut described = self.ask_about(group).await?;
         self.add_lag(std::slice::from_mut(&mut described)).await;
-        Ok(described.group)
+        Ok(described)
     }
 
     pub(super) async fn ask_about(&self, group: &str) -> Result<GroupDetails, AdminError> {

@@ -21,7 +21,7 @@ pub struct Delivery {
     pub record: Record,
     /// Names the record and this attempt.
     pub receipt: LockReceipt,
-    /// The remaining time of the lock when the broker responded.
+    /// The remaining time of the lock when the call returned.
     pub lock: Duration,
 }
 

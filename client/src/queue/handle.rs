@@ -14,6 +14,7 @@ use thalweg_protocol::native::{
 use thalweg_protocol::{ErrorCode, MemberEpoch, PartitionIndex, Retry, TopicId, TopicName};
 
 use super::delivery::{Acknowledgement, Delivery, deliveries};
+use super::held::Held;
 use crate::admin::Admin;
 use crate::client::Client;
 use crate::clock::{Instant, now};
@@ -108,25 +109,30 @@ impl Queue {
         }
         // Also finds added partitions. If the refresh fails, the leaders are missing and looked up again.
         let _ = self.router.refresh(self.router.image().version).await;
-        *known() = Some((topics.clone(), now()));
+        // A queue has no topic while its only topic is being replaced.
+        *known() = (!topics.is_empty()).then(|| (topics.clone(), now()));
         Ok(topics)
     }
 
     /// Locks and returns up to `count` records. Waits up to `wait` for the first record, and returns
     /// an empty list if there is none. Records of a dropped call stay locked until their locks expire.
+    ///
+    /// Once a leader has given records, the other leaders have a quarter of the locks' time to
+    /// respond. The records of a later response stay locked, too.
     pub async fn receive(&self, count: usize, wait: Duration) -> Result<Vec<Delivery>, AdminError> {
         let (operation, started) = (format!("receive from queue {}", self.group), now());
         let (mut last_response, mut attempts) = (started, 0);
         loop {
-            let (mut round, mut received) = (Round::default(), Vec::new());
+            let (mut round, mut received) = (Round::default(), Held::default());
             let leaders = self.leaders(&self.topics().await?, &mut round);
             for (address, led) in &leaders {
-                if received.len() < count {
-                    let response = self
-                        .ask(address, led, Vec::new(), count - received.len(), Duration::ZERO)
-                        .await;
-                    received.extend(round.take(address, led, response));
+                if received.len() >= count {
+                    break;
                 }
+                let request =
+                    self.ask(address, led, Vec::new(), count - received.len(), Duration::ZERO);
+                let Some(response) = received.bound(request).await else { break };
+                received.add(round.take(address, led, response));
             }
             let left = wait.saturating_sub(now() - started);
             attempts += 1;
@@ -135,12 +141,12 @@ impl Queue {
             }
             if round.failure.is_some() {
                 // If the refresh fails, the next round reports the error.
-                let _ = self.router.refresh(self.router.image().version).await;
+                let _ = received.bound(self.router.refresh(self.router.image().version)).await;
             }
             let is_over = left.is_zero() && round.has_response;
             match round.failure {
-                _ if !received.is_empty() => return Ok(received),
-                None if left.is_zero() || count == 0 => return Ok(received),
+                _ if !received.is_empty() => return Ok(received.into_deliveries()),
+                None if left.is_zero() || count == 0 => return Ok(Vec::new()),
                 None => self.wait(&leaders, count, left.min(WAIT_MAX)).await,
                 Some(last) => {
                     let is_hopeless = now() - last_response >= self.router.options().api_timeout;
@@ -149,7 +155,7 @@ impl Queue {
                     }
                     tokio::time::sleep(PAUSE).await;
                     if is_over {
-                        return Ok(received);
+                        return Ok(Vec::new());
                     }
                 }
             }
@@ -320,7 +326,13 @@ impl Queue {
             (Role::Leader(&led.partitions), self.router.options().request_timeout + wait);
         let call =
             Call { address, lane: Lane::Fetch, role, timeout, wait_max: wait, watcher: None };
-        self.router.call(call, &request).await
+        let response = self.router.call(call, &request).await?;
+        let mut errors = response.partitions.iter().filter_map(|it| it.error.as_ref());
+        // The topic may have left the queue.
+        if errors.any(|error| error.code == ErrorCode::UnknownTopic) {
+            *self.topics.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        }
+        Ok(response)
     }
 
     /// Waits until the first leader has a record, fails, or has waited long enough.

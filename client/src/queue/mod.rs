@@ -4,6 +4,7 @@
 
 mod delivery;
 mod handle;
+mod held;
 mod worker;
 
 pub use delivery::{Acknowledgement, Delivery, InvalidReceipt, LockReceipt};

@@ -191,6 +191,10 @@ impl Driver {
         }
         let waits = self.queue.router.waits();
         self.outage.get_or_insert_with(|| waits.add(&operation, now())).failed(&failure);
+        self.refresh();
+    }
+
+    fn refresh(&mut self) {
         if !std::mem::replace(&mut self.is_refreshing, true) {
             let pause = self.backoff.soon(fastrand::f64());
             self.calls.push(Box::pin(calls::refresh(Arc::clone(&self.queue), pause)));
@@ -203,6 +207,11 @@ impl Driver {
                 self.topics =
                     topics.iter().filter_map(|it| TopicName::new(&it.name).ok()).collect();
                 self.find_leaders();
+                // The metadata may be from the time between the deletion of a topic and its new creation.
+                let image = self.queue.router.image();
+                if self.topics.iter().any(|topic| image.missing.contains(topic)) {
+                    self.refresh();
+                }
                 (epoch, interval)
             }
             Err(error) if error.code().is_some_and(ends_membership) => return self.stop(error),

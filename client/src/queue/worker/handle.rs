@@ -18,9 +18,12 @@ use crate::error::AdminError;
 /// # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
 /// let mut worker = client.worker("mailers").build().await?;
 /// while let Some(job) = worker.next().await.transpose()? {
-///     match send(job.record()).await {
-///         Ok(()) => job.accept().await?,
-///         Err(error) => job.release(error).await?,
+///     let confirmation = match send(job.record()).await {
+///         Ok(()) => job.accept(),
+///         Err(error) => job.release(error),
+///     };
+///     if let Err(error) = confirmation.await {
+///         eprintln!("the job may run again: {error}");
 ///     }
 /// }
 /// # Ok(())
@@ -57,9 +60,12 @@ impl Worker {
     ///
     /// Locks are renewed meanwhile. So a job that the calling task still holds delays the end by up to
     /// [`renew_for`](crate::WorkerBuilder::renew_for).
-    pub async fn close(self) -> Result<(), AdminError> {
-        drop(self.jobs);
-        self.driver.await.unwrap_or_else(|_| Err(closed("close the worker")))
+    ///
+    /// The call itself stops the locking of jobs, before its future is polled.
+    pub fn close(self) -> impl Future<Output = Result<(), AdminError>> {
+        let Self { jobs, driver, .. } = self;
+        drop(jobs);
+        async move { driver.await.unwrap_or_else(|_| Err(closed("close the worker"))) }
     }
 }
 

@@ -103,6 +103,9 @@ impl Job {
     }
 
     /// Returns a job on which no work was done. The record is available at once, even after its last attempt.
+    ///
+    /// The delivery still counts as an attempt. Call [`Worker::close`](crate::Worker::close) first, or this worker may get the
+    /// record again at once.
     pub fn put_back(mut self) -> Confirmation {
         self.decide(self.verdict(Verdict::Return))
     }

@@ -22,7 +22,7 @@ const DECISION_WAIT_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(super) struct Links {
-    links: BTreeMap<Arc<str>, Link>,
+    by_address: BTreeMap<Arc<str>, Link>,
     leaders: HashMap<(TopicId, PartitionIndex), Arc<str>>,
     /// Counts the exchanges that acquire.
     turn: u64,
@@ -63,17 +63,17 @@ impl Links {
     /// Returns the unsent decisions, whose leaders may have changed.
     pub(super) fn set_leaders(&mut self, leaders: Vec<(Arc<str>, Led)>) -> Vec<Decision> {
         self.leaders.clear();
-        self.links
+        self.by_address
             .retain(|_, it| it.exchange.is_some() || it.is_waiting || !it.decisions.is_empty());
         let mut unsent = Vec::new();
-        for link in self.links.values_mut() {
+        for link in self.by_address.values_mut() {
             link.supply = Supply::Unknown;
             unsent.append(&mut link.decisions);
         }
         for (address, led) in leaders {
             let partitions = led.partitions.iter().map(|it| (it.topic, it.partition));
             self.leaders.extend(partitions.map(|partition| (partition, Arc::clone(&address))));
-            let link = self.links.entry(address).or_default();
+            let link = self.by_address.entry(address).or_default();
             (link.led, link.supply) = (Arc::new(led), Supply::Likely);
         }
         unsent
@@ -83,7 +83,7 @@ impl Links {
     pub(super) fn push(&mut self, decision: Decision) -> Option<Decision> {
         let wire = &decision.acknowledgement.wire;
         let address = self.leaders.get(&(wire.topic, wire.partition));
-        match address.and_then(|address| self.links.get_mut(address)) {
+        match address.and_then(|address| self.by_address.get_mut(address)) {
             Some(link) if link.supply != Supply::Unknown => {
                 link.decisions.push(decision);
                 None
@@ -94,14 +94,15 @@ impl Links {
 
     /// Whether no exchange is in flight or due.
     pub(super) fn are_idle(&self) -> bool {
-        self.links.values().all(|link| link.exchange.is_none() && link.decisions.is_empty())
+        self.by_address.values().all(|link| link.exchange.is_none() && link.decisions.is_empty())
     }
 
     /// The requests to send now. `room` is the number of further jobs that the worker may hold; `None` if it is stopping.
     pub(super) fn requests(&mut self, room: Option<usize>) -> Vec<Request> {
-        let requested: usize = self.links.values().filter_map(|link| link.exchange).sum();
+        let requested: usize = self.by_address.values().filter_map(|link| link.exchange).sum();
         let mut free = room.unwrap_or(0).saturating_sub(requested);
-        let mut idle: Vec<_> = self.links.iter_mut().filter(|it| it.1.exchange.is_none()).collect();
+        let mut idle: Vec<_> =
+            self.by_address.iter_mut().filter(|it| it.1.exchange.is_none()).collect();
         // Leaders take turns, so that a backlog at one leader does not starve the others.
         idle.sort_by_key(|(_, link)| link.last_turn);
         let mut suppliers = idle.iter().filter(|(_, link)| link.may_supply()).count();
@@ -136,7 +137,7 @@ impl Links {
     /// Takes the decisions that have waited too long. Call it after [`Self::requests`], and again at [`Self::next_overdue`].
     pub(super) fn overdue(&mut self, now: Instant) -> Vec<Decision> {
         let mut overdue = Vec::new();
-        for link in self.links.values_mut() {
+        for link in self.by_address.values_mut() {
             let due = link.decisions_due.unwrap_or(now + DECISION_WAIT_MAX);
             if due <= now {
                 overdue.append(&mut link.decisions);
@@ -147,12 +148,12 @@ impl Links {
     }
 
     pub(super) fn next_overdue(&self) -> Option<Instant> {
-        self.links.values().filter_map(|link| link.decisions_due).min()
+        self.by_address.values().filter_map(|link| link.decisions_due).min()
     }
 
     /// `has_more` says that the leader probably has further records.
     pub(super) fn on_response(&mut self, address: &str, is_wait: bool, has_more: bool) {
-        let Some(link) = self.links.get_mut(address) else { return };
+        let Some(link) = self.by_address.get_mut(address) else { return };
         if is_wait {
             link.is_waiting = false;
         } else {
@@ -165,7 +166,7 @@ impl Links {
 
     /// Pauses a leader. Returns its unsent decisions.
     pub(super) fn on_failure(&mut self, address: &str) -> Vec<Decision> {
-        let Some(link) = self.links.get_mut(address) else { return Vec::new() };
+        let Some(link) = self.by_address.get_mut(address) else { return Vec::new() };
         link.supply = Supply::Unknown;
         std::mem::take(&mut link.decisions)
     }

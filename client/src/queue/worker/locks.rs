@@ -36,7 +36,7 @@ pub(super) struct RoundTrip {
 pub(super) struct Locks {
     renew_for: Duration,
     next_id: u64,
-    locks: HashMap<LockId, Lock>,
+    by_id: HashMap<LockId, Lock>,
     /// No lock needs attention before this time.
     next_check: Option<Instant>,
 }
@@ -62,15 +62,15 @@ impl RoundTrip {
 
 impl Locks {
     pub(super) fn new(renew_for: Duration) -> Self {
-        Self { renew_for, next_id: 0, locks: HashMap::new(), next_check: None }
+        Self { renew_for, next_id: 0, by_id: HashMap::new(), next_check: None }
     }
 
     pub(super) fn len(&self) -> usize {
-        self.locks.len()
+        self.by_id.len()
     }
 
     pub(super) fn are_all_lost(&self) -> bool {
-        self.locks.values().all(|lock| lock.lost.is_cancelled())
+        self.by_id.values().all(|lock| lock.lost.is_cancelled())
     }
 
     pub(super) const fn next_check(&self) -> Option<Instant> {
@@ -89,13 +89,13 @@ impl Locks {
         let lock =
             Lock { receipt, lost: lost.clone(), expires, renew_at: Some(renew_at), renewals_end };
         self.next_id += 1;
-        self.locks.insert(id, lock);
+        self.by_id.insert(id, lock);
         self.check_by(renew_at);
         (id, lost)
     }
 
     pub(super) fn remove(&mut self, id: LockId) {
-        self.locks.remove(&id);
+        self.by_id.remove(&id);
     }
 
     /// Marks the locks that have run out as lost, and returns the renewals that are due.
@@ -104,7 +104,7 @@ impl Locks {
             return Vec::new();
         }
         let (mut renewals, mut next) = (Vec::new(), None::<Instant>);
-        for (id, lock) in &mut self.locks {
+        for (id, lock) in &mut self.by_id {
             if lock.expires <= now {
                 lock.lost.cancel();
             }
@@ -127,7 +127,7 @@ impl Locks {
         result: &Result<Duration, AdminError>,
         trip: RoundTrip,
     ) {
-        let Some(lock) = self.locks.get_mut(&id) else { return };
+        let Some(lock) = self.by_id.get_mut(&id) else { return };
         let renew_at = match result {
             Ok(left) => {
                 let (renew_at, expires) = trip.term(*left);
