@@ -122,6 +122,11 @@ pub fn rate(count: u64, time: Duration) -> u64 {
     u64::try_from(u128::from(count) * 1_000_000 / micros).unwrap_or(u64::MAX)
 }
 
+/// Whole milliseconds, for JSON.
+pub(crate) fn ms(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
 /// Formats a time with its unit: `850 µs`, `12.3 ms`, `4.56 s`.
 pub fn time(time: Duration) -> String {
     match time.as_micros() {

@@ -10,6 +10,7 @@ use thalweg_client::{
     ErrorCode, GroupDetails, Offset, TopicId, TopicName,
 };
 use thalweg_operations::failure::Failure;
+use thalweg_operations::groups::QueueSettings;
 use thalweg_operations::values::printable;
 
 use super::manifest::{Group, GroupOffset, Queue, Topic};
@@ -148,8 +149,7 @@ async fn describe_queue(admin: &Admin, name: &str) -> Result<Queue, Failure> {
         }
         settings => settings?,
     };
-    let changed = settings.into_iter().filter(|it| !it.is_default);
-    Ok(Queue { settings: changed.map(|it| (it.key, it.value)).collect() })
+    Ok(Queue { settings: QueueSettings::of(settings).changed_values() })
 }
 
 async fn describe_topics(

@@ -27,7 +27,7 @@ pub async fn commit(admin: &Admin, group: &str, offsets: &Offsets) -> Result<Gro
     }
     match admin.commit_group_offsets(group, commits.clone()).await {
         Err(CommitError::Refused { code: ErrorCode::GroupKind, .. }) => {
-            admin.reset_queue(group, commits).await?
+            admin.reset_queue(group, commits).await?;
         }
         committed => committed?,
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset, ErrorCode, GroupDetails,
+    Admin, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset, ErrorCode,
 };
 use tokio::time::timeout;
 
@@ -31,29 +31,23 @@ pub struct Inspected {
 
 /// Describes and diagnoses a group of any kind.
 pub async fn inspect(admin: &Admin, name: &str) -> Result<Inspected, Failure> {
-    let (mut groups, mut queues) =
-        Queues::split(Vec::from_iter(describe_queue(admin, name).await?));
-    let (group, settings) = match groups.pop() {
-        Some(queue) => (queue, Some(QueueSettings::find(admin, name).await)),
-        None => (admin.describe_group(name).await?, None),
-    };
+    let details = admin.describe_group_or_queue(name).await?;
+    let (group, is_queue) = (details.group.clone(), details.queue.is_some());
+    let (_, mut queues) = Queues::split(vec![details]);
+    let settings = if is_queue { Some(QueueSettings::find(admin, name).await) } else { None };
     let holds = find_causes(admin, std::slice::from_ref(&group), &mut queues).await;
     Ok(Inspected { diagnosed: Diagnosed::once(&group, &queues, &holds), group, settings })
 }
 
 /// False for a group of another kind, and for an unknown group.
 pub async fn is_queue(admin: &Admin, name: &str) -> Result<bool, Failure> {
-    Ok(describe_queue(admin, name).await?.is_some())
-}
-
-async fn describe_queue(admin: &Admin, name: &str) -> Result<Option<GroupDetails>, Failure> {
     match admin.describe_queue(name).await {
         Err(error)
             if matches!(error.code(), Some(ErrorCode::GroupKind | ErrorCode::UnknownGroup)) =>
         {
-            Ok(None)
+            Ok(false)
         }
-        described => Ok(Some(described?)),
+        described => Ok(described?.queue.is_some()),
     }
 }
 

@@ -11,7 +11,6 @@ use thalweg_client::{
 };
 
 use super::change::commit;
-use super::describe::is_queue;
 use super::offsets::{Offsets, committed, topics};
 use super::scope::TopicScope;
 use super::show;
@@ -121,10 +120,12 @@ pub async fn plan_reset(
     target: ResetTarget,
 ) -> Result<Warned<ResetPlan>, Failure> {
     // For an unknown group, the reset commits its first offsets.
-    let described = match admin.describe_group(group).await {
+    let details = match admin.describe_group_or_queue(group).await {
         Err(AdminError::Refused { code: ErrorCode::UnknownGroup, .. }) => None,
-        described => Some(described?),
+        details => Some(details?),
     };
+    let is_queue = details.as_ref().is_some_and(|it| it.queue.is_some());
+    let described = details.map(|it| it.group);
     let is_file = matches!(target, ResetTarget::Offsets(_));
     let wanted = match target {
         ResetTarget::Everywhere(to) => {
@@ -160,7 +161,7 @@ pub async fn plan_reset(
             printable(group)
         )
     });
-    let repetition = is_queue(admin, group).await?.then(|| QUEUE_WARNING.to_owned());
+    let repetition = is_queue.then(|| QUEUE_WARNING.to_owned());
     let former = described.as_ref().map(committed).unwrap_or_default();
     let members = described.map(|it| it.members).unwrap_or_default();
     let result =

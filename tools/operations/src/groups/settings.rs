@@ -1,5 +1,6 @@
 //! The settings of a queue, as its description shows them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -25,11 +26,15 @@ pub struct QueueSetting {
 }
 
 impl QueueSettings {
+    pub fn of(all: Vec<GroupSetting>) -> Self {
+        Self(all.into_iter().map(QueueSetting::of).collect())
+    }
+
     /// The error is a sentence that says why the settings are not shown, for example for lack of rights.
     pub async fn find(admin: &Admin, group: &str) -> Result<Self, String> {
         let reason = match timeout(SETTINGS_MAX, admin.group_settings(group)).await {
             Ok(Ok(settings)) => {
-                return Ok(Self(settings.into_iter().map(QueueSetting::of).collect()));
+                return Ok(Self::of(settings));
             }
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("no answer within {SETTINGS_MAX:?}"),
@@ -40,6 +45,11 @@ impl QueueSettings {
     /// The settings that were set for the queue.
     pub fn changed(&self) -> impl Iterator<Item = &QueueSetting> {
         self.0.iter().filter(|setting| !setting.is_default())
+    }
+
+    /// The values of [`Self::changed`], by key.
+    pub fn changed_values(&self) -> BTreeMap<String, String> {
+        self.changed().map(|it| (it.key.clone(), it.value.clone())).collect()
     }
 
     /// `None` if the queue drops its dead records.

@@ -100,7 +100,7 @@ async fn sample(admin: &Admin, scope: Scope, started: Started) -> Result<Sample,
         timeout(HOLDS_MAX, queues.find_full_disks(&admin, &cluster.brokers))
     );
     let topics = topics?;
-    Ok(Sample { cluster, silent, topics, groups, groups_unknown, queues, holds, moves, at })
+    Ok(Sample { at, cluster, silent, topics, groups, groups_unknown, queues, holds, moves })
 }
 
 const fn unknown_cluster() -> ClusterDescription {

@@ -1,20 +1,20 @@
 //! Creates a queue, or changes its topics and settings. All checks come before the first change.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_base::config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
-use thalweg_client::{Admin, DescribedGroup, ErrorCode, GroupSetting, NewQueue};
+use thalweg_client::{Admin, DescribedGroup, ErrorCode, NewQueue};
 
 use super::options::{Changes, QueueOptions, presets};
 use super::topics::{missing_dead_letter_topic, missing_topics, unfit};
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
+use crate::groups::QueueSettings;
 use crate::results::Warned;
 use crate::topics::seconds_warnings;
-use crate::values;
+use crate::values::{self, ms};
 
 const NAME_BYTES_MAX: usize = 255;
 
@@ -154,6 +154,8 @@ async fn apply(
     before: Before,
 ) -> Result<Warned<QueueDone>, Failure> {
     let (start, Before { mut topics, mut settings }) = (options.start()?, before);
+    let begun = topics.iter().filter(|it| options.from.is_some() && options.topics.contains(*it));
+    let mut warnings: Vec<_> = begun.map(|topic| kept_offsets_warning(group, topic)).collect();
     topics.extend(options.topics.clone());
     let mut missing = missing_topics(admin, options).await?;
     let dead_letters =
@@ -169,7 +171,8 @@ async fn apply(
     }
     // The settings come first: the broker checks them, and no record may be delivered without its key order.
     if !changes.is_empty() {
-        settings = own_settings(admin.alter_group_settings(group, changes).await?);
+        settings =
+            QueueSettings::of(admin.alter_group_settings(group, changes).await?).changed_values();
     }
     let mut created_topics = Vec::new();
     for (name, topic) in missing {
@@ -183,8 +186,15 @@ async fn apply(
         admin.create_queue(queue).await?;
     }
     let result = QueueDone { created_topics, ..QueueDone::new(group, topics, &settings) };
-    let warnings = seconds_warnings(options.configs.iter().map(|(key, value)| (key, value)));
+    warnings.extend(seconds_warnings(options.configs.iter().map(|(key, value)| (key, value))));
     Ok(Warned { result, warnings })
+}
+
+fn kept_offsets_warning(group: &str, topic: &str) -> String {
+    format!(
+        "warning: the start does not apply where the queue has offsets in topic {topic}; `thalweg group reset {}` moves them",
+        values::shell_word(group)
+    )
 }
 
 impl Before {
@@ -195,18 +205,14 @@ impl Before {
     ) -> Result<Self, Failure> {
         let topics =
             described.iter().flat_map(|it| &it.offsets).map(|it| it.name.clone()).collect();
-        Ok(Self { topics, settings: own_settings(admin.group_settings(group).await?) })
+        let settings = QueueSettings::of(admin.group_settings(group).await?).changed_values();
+        Ok(Self { topics, settings })
     }
-}
-
-fn own_settings(all: Vec<GroupSetting>) -> BTreeMap<String, String> {
-    all.into_iter().filter(|it| !it.is_default).map(|it| (it.key, it.value)).collect()
 }
 
 impl QueueDone {
     fn new(group: &str, topics: BTreeSet<String>, settings: &BTreeMap<String, String>) -> Self {
         let settings = GroupSettings::of(settings);
-        let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Self {
             group: group.to_owned(),
             created: false,

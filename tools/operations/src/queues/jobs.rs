@@ -11,6 +11,7 @@ use thalweg_client::{Acknowledgement, Client, LockReceipt, Queue};
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::read::JsonRecord;
+use crate::values::ms;
 use crate::wording;
 
 const CACHED_QUEUES_MAX: usize = 1_000;
@@ -100,8 +101,4 @@ pub async fn acknowledge(
         }
     }
     Acknowledged { records: locks.len(), lock_ms: locks.into_iter().min(), failed }
-}
-
-fn ms(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

@@ -34,6 +34,9 @@ fn queue_is_created_and_changed() {
     );
     broker.run_with(&["produce", "more"], b"new\n").good();
     await_lag(&broker, 1);
+    let ignored = run(&broker, "queue alter mail --topic more --from beginning").good().stderr;
+    assert!(ignored.contains("topic more; `thalweg group reset mail`"), "{ignored}");
+    await_lag(&broker, 1);
 
     run(&broker, "group delete mail --yes").good();
     let again = run(&broker, "queue create mail --topic jobs").good().stderr;
