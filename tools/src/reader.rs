@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal};
 use std::task::{Context, Poll};
 
-use rustix::event::{PollFd, PollFlags, poll};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use tokio::sync::oneshot;
 
@@ -21,7 +21,7 @@ impl OutputReader {
         }
         let (sender, gone) = oneshot::channel();
         let watch = move || {
-            if wait_until_gone().is_ok() {
+            if wait_until_gone(None).is_ok() {
                 // Sending fails if the command has ended.
                 _ = sender.send(());
             }
@@ -45,13 +45,18 @@ impl OutputReader {
     }
 }
 
-/// Returns when the other end is closed; for a file it never returns.
-fn wait_until_gone() -> Result<(), Errno> {
+/// Whether the reader is gone now. An [`OutputReader`] reports that only some time later.
+pub(crate) fn is_reader_gone() -> bool {
+    wait_until_gone(Some(&Timespec { tv_sec: 0, tv_nsec: 0 })).is_ok()
+}
+
+/// Succeeds when the other end is closed, which never happens to a file. Fails after `wait_max`.
+fn wait_until_gone(wait_max: Option<&Timespec>) -> Result<(), Errno> {
     let stdout = io::stdout();
     // Linux reports errors and hang-ups anyway, but macOS ignores a descriptor without requested events.
     let mut watched = [PollFd::new(&stdout, PollFlags::HUP)];
     loop {
-        match poll(&mut watched, None) {
+        match poll(&mut watched, wait_max) {
             Ok(_) => {
                 let is_gone =
                     |it: &PollFd<'_>| it.revents().intersects(PollFlags::ERR | PollFlags::HUP);

@@ -20,7 +20,6 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use rustix::net::sockopt::ipv6_v6only;
 use rustix::net::{AddressFamily, SocketType, socket};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{
@@ -37,7 +36,7 @@ use crate::logging;
 use crate::schema_registry::RegistryArgs;
 use crate::security::Folder;
 use crate::signals::EndSignals;
-use crate::system::open_files_max;
+use crate::system::raise_open_files_max;
 
 /// The time in which a broker must complete its start after a signal. It may be waiting for other brokers without end.
 const START_MAX: Duration = Duration::from_secs(5);
@@ -144,7 +143,9 @@ impl ServeArgs {
         candidates: impl Iterator<Item = InstanceDefaults>,
         console: &mut Console,
     ) -> Result<(), Failure> {
-        raise_open_files_max();
+        if let Err(error) = raise_open_files_max() {
+            tracing::warn!(%error, "the limit of open files stays as it is");
+        }
         log_budgets(&config);
         let (stop, reasons) = mpsc::channel();
         let has_started = Arc::new(AtomicBool::new(false));
@@ -319,16 +320,6 @@ fn machine() -> Machine {
     Machine {
         name: rustix::system::uname().nodename().to_string_lossy().into_owned(),
         is_dual_stack: is_ipv6_only == Ok(false),
-    }
-}
-
-/// Raises the soft limit of open files to the hard one. systemd and others start programs with a soft limit of 1,024, for
-/// programs that cannot handle more.
-fn raise_open_files_max() {
-    let limit = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: open_files_max(limit), ..limit };
-    if let Err(error) = setrlimit(Resource::Nofile, raised) {
-        tracing::warn!(%error, "the limit of open files stays as it is");
     }
 }
 

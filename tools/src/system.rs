@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 pub(crate) use linux::{cores, disable_timer_slack, pin_to, preallocate, sync_file_system};
 #[cfg(not(target_os = "linux"))]
 pub(crate) use other::{cores, disable_timer_slack, pin_to, preallocate, sync_file_system};
-use rustix::process::{Rlimit, Signal};
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 
 /// Buffers are often freed on another thread than the thread that allocated them; this allocator is the fastest at that.
 #[cfg(target_os = "linux")]
@@ -16,8 +16,15 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The highest soft limit of open files that every release of macOS accepts and honours.
 const OPEN_MAX: u64 = 10_240;
 
+/// Raises the soft limit of open files to the hard one. systemd and others start programs with a soft limit of 1,024, for
+/// programs that cannot handle more.
+pub(crate) fn raise_open_files_max() -> rustix::io::Result<()> {
+    let limit = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: open_files_max(limit), ..limit })
+}
+
 /// The soft limit of open files that this process can have. `None` is unlimited.
-pub(crate) fn open_files_max(limit: Rlimit) -> Option<u64> {
+fn open_files_max(limit: Rlimit) -> Option<u64> {
     if cfg!(target_os = "linux") {
         return limit.maximum;
     }

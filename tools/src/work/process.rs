@@ -1,34 +1,46 @@
 //! Runs the command of one job, and turns its end into a result.
 //!
 //! The command has a process group of its own. So Ctrl-C in the terminal does not reach it, and a termination also ends its
-//! children.
+//! children. After every end but a success the group is terminated, so that no child overlaps with the next attempt.
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
+use std::pin::pin;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustix::fs::{Access, access};
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{
+    Pid, Signal, WaitOptions, kill_process_group, test_kill_process_group, waitpgid,
+};
 use thalweg_client::Job;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStderr, Command};
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
+
+use crate::reader::is_reader_gone;
 
 /// `EX_DATAERR` of `sysexits.h`: the input is wrong, so no further attempt can help.
 const REJECTING_CODE: i32 = 65;
 
 /// The time between SIGTERM and SIGKILL.
 pub(super) const TERMINATION_GRACE: Duration = Duration::from_secs(5);
+
+/// The pause between two looks at a terminated group. No event reports that a group is empty.
+const GROUP_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The capacity of a pipe, so that one read empties it.
+const PIPE_BYTES: usize = 64 * 1024;
 
 /// The longest key in a variable. Linux refuses to start a program with a variable above 128 KiB.
 const KEY_BYTES_MAX: usize = 32 * 1024;
@@ -53,6 +65,8 @@ pub(super) enum Ending {
     Rejected(String),
     LockLost,
     NotStarted(String),
+    /// The command has failed, and nobody reads its standard output any more.
+    OutputClosed,
 }
 
 impl JobCommand {
@@ -84,25 +98,41 @@ impl JobCommand {
                 ));
             }
         };
+        // A child has no id after its end.
+        let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
         let (input, value) = (child.stdin.take(), job.record().value.clone().unwrap_or_default());
+        // Dropping a set ends its task.
+        let (mut feeding, mut forwarding) = (JoinSet::new(), JoinSet::new());
         // The command need not read its input.
-        let feeding = tokio::spawn(async move { input?.write_all(&value).await.ok() });
-        let (sender, tail) = watch::channel(Vec::new());
-        let forwarding = tokio::spawn(forward(child.stderr.take(), sender));
+        feeding.spawn(async move { input?.write_all(&value).await.ok() });
+        let ((sender, tail), over) = (watch::channel(Vec::new()), CancellationToken::new());
+        forwarding.spawn(forward(child.stderr.take(), sender, over.clone()));
         let ended = tokio::select! {
             biased;
             status = child.wait() => status.map_err(|error| Ending::Failed(error.to_string())),
             () = job.lost() => Err(Ending::LockLost),
             () = abort.cancelled() => Err(Ending::Failed("the worker was stopped".to_owned())),
-            () = tokio::time::sleep(self.time_limit) => {
+            () = sleep(self.time_limit) => {
                 Err(Ending::Failed(format!("no result within {}", values::span(self.time_limit))))
             }
         };
-        if ended.is_err() {
-            terminate(&mut child).await;
+        let has_succeeded = ended.as_ref().is_ok_and(ExitStatus::success);
+        if let Some(group) = group.filter(|_| !has_succeeded) {
+            terminate(&mut child, group).await;
         }
-        feeding.abort();
-        drop(timeout(TAIL_WAIT_MAX, forwarding).await);
+        over.cancel();
+        // Only a slow reader of our standard error makes this wait long.
+        let given_up = async {
+            tokio::select! {
+                () = job.lost() => {}
+                () = abort.cancelled() => {}
+            }
+            sleep(TAIL_WAIT_MAX).await;
+        };
+        tokio::select! {
+            _ = forwarding.join_next() => {}
+            () = given_up => {}
+        }
         let tail = tail.borrow().clone();
         ended.map_or_else(|ending| ending, |status| judge(status, &tail))
     }
@@ -140,13 +170,25 @@ fn is_executable(program: &OsStr) -> bool {
         .is_none_or(|path| std::env::split_paths(&path).any(|it| can_run(&it.join(program))))
 }
 
-/// Copies the command's standard error to ours, and keeps its end.
-async fn forward(errors: Option<ChildStderr>, tail: watch::Sender<Vec<u8>>) {
+/// Copies the command's standard error to ours, and keeps its end. `over` says that the command has ended.
+async fn forward(
+    errors: Option<ChildStderr>,
+    tail: watch::Sender<Vec<u8>>,
+    over: CancellationToken,
+) {
     let Some(mut errors) = errors else { return };
+    let mut waited = pin!(async {
+        over.cancelled().await;
+        sleep(TAIL_WAIT_MAX).await;
+    });
     loop {
-        let mut bytes = Vec::with_capacity(8 * 1024);
-        if !matches!(errors.read_buf(&mut bytes).await, Ok(1..)) {
-            return;
+        let mut bytes = Vec::with_capacity(PIPE_BYTES);
+        tokio::select! {
+            biased;
+            () = &mut waited => return,
+            read = errors.read_buf(&mut bytes) => if !matches!(read, Ok(1..)) {
+                return;
+            },
         }
         tail.send_modify(|tail| {
             tail.extend_from_slice(&bytes);
@@ -157,13 +199,27 @@ async fn forward(errors: Option<ChildStderr>, tail: watch::Sender<Vec<u8>>) {
     }
 }
 
-async fn terminate(child: &mut Child) {
-    let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
-    let Some(group) = group else { return };
-    // An error means that no process of the group is left.
+/// Ends the command and all other processes of its group.
+async fn terminate(child: &mut Child, group: Pid) {
     for signal in [Signal::TERM, Signal::KILL] {
-        _ = kill_process_group(group, signal);
-        drop(timeout(TERMINATION_GRACE, child.wait()).await);
+        // An error means that no process of the group is left.
+        if kill_process_group(group, signal).is_err()
+            || timeout(TERMINATION_GRACE, emptied(child, group)).await.is_ok()
+        {
+            return;
+        }
+    }
+}
+
+async fn emptied(child: &mut Child, group: Pid) {
+    drop(child.wait().await);
+    loop {
+        // The first process of a container inherits the orphans, which stay in the group until it reaps them.
+        while matches!(waitpgid(group, WaitOptions::NOHANG), Ok(Some(_))) {}
+        if test_kill_process_group(group).is_err() {
+            return;
+        }
+        sleep(GROUP_POLL_INTERVAL).await;
     }
 }
 
@@ -171,6 +227,8 @@ async fn terminate(child: &mut Child) {
 fn judge(status: ExitStatus, tail: &[u8]) -> Ending {
     let mut why = match status.code() {
         Some(0) => return Ending::Succeeded,
+        // Not only SIGPIPE: a shell reports it as exit code 141, and many programs as an ordinary error.
+        code if code != Some(REJECTING_CODE) && is_reader_gone() => return Ending::OutputClosed,
         Some(code) => format!("exit code {code}"),
         None => format!("signal {}", status.signal().unwrap_or_default()),
     };

@@ -1,11 +1,13 @@
 //! The options of `thalweg work`, and its loop over jobs, their ends and signals.
 
 use std::ffi::OsString;
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use rustix::process::{Resource, getrlimit};
 use thalweg_client::{ErrorCode, Job, Worker};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
@@ -18,8 +20,18 @@ use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
 use crate::signals::EndSignals;
+use crate::system::raise_open_files_max;
 
 const TIME_LIMIT_MAX: Duration = Duration::from_hours(30 * 24);
+
+/// The open files for a command: two pipes, and the handle of its process.
+const FILES_PER_JOB: u64 = 3;
+
+/// The open files for connections, the runtime, and commands that are starting.
+const OTHER_FILES: u64 = 64;
+
+/// After the second signal, the wait for the confirmation of a job, and then for leaving the queue.
+const ABORTED_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Options of `thalweg work`.
 #[derive(Debug, Args)]
@@ -73,8 +85,7 @@ fn positive_time(text: &str) -> Result<Duration, String> {
 #[derive(Default)]
 struct Shift {
     running: JoinSet<Report>,
-    /// Cancelled to terminate all commands.
-    abort: CancellationToken,
+    stops: Stops,
     has_signal: bool,
     accepted: u64,
     released: u64,
@@ -83,6 +94,17 @@ struct Shift {
     lost: u64,
     /// The first error that ends the worker.
     failure: Option<Failure>,
+}
+
+/// The steps of the worker's end, which the jobs share.
+#[derive(Clone, Default)]
+struct Stops {
+    /// Cancelled by a job that finds that no command can succeed.
+    wanted: CancellationToken,
+    /// Cancelled when the worker locks no more jobs.
+    closed: CancellationToken,
+    /// Cancelled to terminate all commands.
+    abort: CancellationToken,
 }
 
 /// The end of one job.
@@ -97,17 +119,18 @@ struct Report {
 impl WorkArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let command = JobCommand::new(&self.group, &self.command, self.time_limit)?;
+        provide_files(self.jobs)?;
         let runtime = runtime()?;
         let result = runtime.block_on(self.work(Arc::new(command), console));
-        // A process that a command has left behind may keep its pipes open.
+        // A write to standard error may still wait for its reader.
         runtime.shutdown_background();
         result
     }
 
-    async fn work(&self, command: Arc<JobCommand>, console: &Console) -> Result<(), Failure> {
+    async fn work(&self, command: Arc<JobCommand>, console: &mut Console) -> Result<(), Failure> {
         let builder = self.connect.client()?.worker(&self.group).concurrency(self.jobs.into());
         let builder = builder.jobs_max(self.count.unwrap_or(usize::MAX));
-        let mut worker = builder.renew_for(self.time_limit + TERMINATION_GRACE).build().await?;
+        let mut worker = builder.renew_for(self.time_limit + 2 * TERMINATION_GRACE).build().await?;
         let (mut signals, mut shift) = (EndSignals::watch()?, Shift::default());
         if console.errors_are_terminal() {
             console.note(&format!("working on queue {}; Ctrl-C ends", self.group));
@@ -120,10 +143,12 @@ impl WorkArgs {
                     shift.on_signal(console);
                     break;
                 }
+                () = shift.stops.wanted.cancelled() => break,
+                error = poll_fn(|context| console.poll_closed(context)) => shift.fail(error.into()),
                 Some(report) = shift.running.join_next() => shift.count(report, console),
                 job = worker.next() => match job {
                     Some(Ok(job)) => {
-                        shift.running.spawn(run_job(job, Arc::clone(&command), shift.abort.clone()));
+                        shift.running.spawn(run_job(job, Arc::clone(&command), shift.stops.clone()));
                     }
                     Some(Err(error)) => shift.failure = Some(error.into()),
                     None => break,
@@ -135,31 +160,64 @@ impl WorkArgs {
     }
 }
 
+/// Raises the limit of open files only if `jobs` needs that, because the commands inherit it.
+fn provide_files(jobs: u16) -> Result<(), Failure> {
+    let needed = u64::from(jobs) * FILES_PER_JOB + OTHER_FILES;
+    let short_limit = || getrlimit(Resource::Nofile).current.filter(|limit| *limit < needed);
+    if short_limit().is_some() {
+        // After an error the limit is still short.
+        _ = raise_open_files_max();
+    }
+    let Some(limit) = short_limit() else { return Ok(()) };
+    Err(Failure::usage(format!(
+        "--jobs {jobs} needs {needed} open files, but the limit is {limit}\n  \
+         hint: lower --jobs, or raise the hard limit (`ulimit -Hn`, or LimitNOFILE of systemd)"
+    )))
+}
+
+impl Stops {
+    /// Completes when the wait for a broker must end.
+    async fn given_up(&self) {
+        self.abort.cancelled().await;
+        tokio::time::sleep(ABORTED_WAIT_MAX).await;
+    }
+}
+
 impl Shift {
-    /// Waits for the running commands. The second signal terminates them.
+    /// Waits for the running commands, and leaves the queue. The second signal terminates the commands.
     async fn end(
         mut self,
         worker: Worker,
         mut signals: EndSignals,
         console: &Console,
     ) -> Result<(), Failure> {
-        let closing = tokio::spawn(worker.close());
+        let closing = worker.close();
+        self.stops.closed.cancel();
         while !self.running.is_empty() {
             tokio::select! {
                 Some(report) = self.running.join_next() => self.count(report, console),
                 _ = signals.next() => self.on_signal(console),
             }
         }
-        let closed = closing.await.map_err(Failure::from_error)?;
         let Self { accepted, released, rejected, lost, .. } = self;
         let lost = if lost > 0 { format!(", {lost} lost or unconfirmed") } else { String::new() };
         console.note(&format!("{accepted} accepted, {released} failed, {rejected} rejected{lost}"));
-        self.failure.map_or_else(|| Ok(closed?), Err)
+        let not_left = tokio::select! {
+            closed = closing => closed.err().map(|error| error.to_string()),
+            _ = signals.next() => Some("interrupted".to_owned()),
+            () = self.stops.given_up() => Some("no broker has answered".to_owned()),
+        };
+        if let Some(why) = not_left {
+            console.note(&format!(
+                "note: the worker stays a member of the queue until its session ends: {why}"
+            ));
+        }
+        self.failure.map_or(Ok(()), Err)
     }
 
     fn on_signal(&mut self, console: &Console) {
         if std::mem::replace(&mut self.has_signal, true) {
-            self.abort.cancel();
+            self.stops.abort.cancel();
         } else if !self.running.is_empty() {
             let jobs = values::count(self.running.len(), "running job");
             console.note(&format!("waiting for {jobs}; a second signal terminates all"));
@@ -173,6 +231,7 @@ impl Shift {
         };
         let (counter, text) = match (ending, unconfirmed) {
             (Ending::NotStarted(text), _) => return self.fail(Failure::failed(text)),
+            (Ending::OutputClosed, _) => return self.fail(Failure::OutputClosed),
             (Ending::LockLost, _) => {
                 (&mut self.lost, "has lost its lock, so its command was terminated".to_owned())
             }
@@ -193,21 +252,29 @@ impl Shift {
     }
 }
 
-async fn run_job(job: Job, command: Arc<JobCommand>, abort: CancellationToken) -> Report {
+async fn run_job(job: Job, command: Arc<JobCommand>, stops: Stops) -> Report {
     let record = job.record();
     let (topic, partition, offset) = (&record.topic, record.partition, record.offset);
     let name = format!("{topic}:{partition} offset {offset}, attempt {}", job.attempt());
-    let ending = command.run(&job, &abort).await;
+    let ending = command.run(&job, &stops.abort).await;
     let confirmation = match &ending {
         Ending::Succeeded => job.accept(),
         Ending::Failed(why) => job.release(why),
         Ending::Rejected(why) => job.reject(why),
         Ending::LockLost => job.release("the worker has lost the lock"),
-        Ending::NotStarted(_) => job.put_back(),
+        Ending::NotStarted(_) | Ending::OutputClosed => {
+            // Otherwise the request that returns the record would lock it again, which uses another attempt.
+            stops.wanted.cancel();
+            stops.closed.cancelled().await;
+            job.put_back()
+        }
     };
-    let unconfirmed = confirmation.await.err().map(|error| match error.code() {
-        Some(ErrorCode::LockLost) => "its lock was lost".to_owned(),
-        _ => error.to_string(),
-    });
+    let unconfirmed = tokio::select! {
+        confirmed = confirmation => confirmed.err().map(|error| match error.code() {
+            Some(ErrorCode::LockLost) => "its lock was lost".to_owned(),
+            _ => error.to_string(),
+        }),
+        () = stops.given_up() => Some("no broker has confirmed its result".to_owned()),
+    };
     Report { name, ending, unconfirmed }
 }

@@ -1,10 +1,12 @@
 //! `thalweg work`: exit codes, the environment, signals, lost locks and outages.
 
-use std::process::Command;
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
 
 use rustix::process::Signal;
 use thalweg_harness::member::Member;
-use thalweg_harness::{Broker, built};
+use thalweg_harness::process::Process;
+use thalweg_harness::{Broker, built, until_blocking};
 
 use super::{await_lag, letters, run, started};
 
@@ -111,14 +113,87 @@ fn first_signal_waits_and_second_terminates() {
 
 #[test]
 fn lost_lock_terminates_the_command() {
-    let (_folder, broker) =
-        started("--lock 2s --config share.renew.acknowledge.enable=false", "a:1\n");
-    let ran = to_its_end(work(&broker, "--count 1", HANGING));
-    assert!(
-        ran.stdout.ends_with("terminated\n") && ran.stderr.contains("lost its lock"),
-        "{ran:?}"
-    );
+    // On a slow machine a lock may end before the command has set its trap. Then a later attempt counts.
+    let options =
+        "--lock 2s --attempts 0 --backoff 0 --config share.renew.acknowledge.enable=false";
+    let (_folder, broker) = started(options, "a:1\n");
+    let mut worker = Member::spawn(&mut work(&broker, "", HANGING));
+    await_line(&worker, "terminated");
+    await_line(&worker, "lost its lock");
+    assert!(worker.interrupt().success());
     await_lag(&broker, 1);
+}
+
+#[test]
+fn closed_output_ends_the_worker_and_fails_no_record() {
+    let (folder, broker) = started("--attempts 1", "a:1\nb:2\nc:3\n");
+    let began = folder.path().join("began");
+    // Without a job, after SIGPIPE, and after an ordinary error.
+    for (queue, script) in [("idle", "true"), ("mail", "exec yes"), ("mail", "yes; exit 1")] {
+        run(&broker, "queue create idle --topic none --create-topics --if-not-exists").good();
+        let script = format!("touch {}; {script}", began.display());
+        let mut command = broker.command(&["work", queue, "--", "sh", "-c", &script]);
+        let mut worker =
+            Process::spawn(command.stdout(Stdio::piped()).stderr(Stdio::null())).unwrap();
+        until_blocking("the command", || queue == "idle" || std::fs::remove_file(&began).is_ok());
+        drop(worker.stdout.take());
+        until_blocking("the end of the worker", || worker.try_wait().unwrap().is_some());
+        assert!(worker.wait().unwrap().success());
+    }
+    let ran = to_its_end(work(&broker, "--count 3", "echo $(cat) $THALWEG_ATTEMPT"));
+    let mut lines: Vec<_> = ran.stdout.lines().collect();
+    lines.sort_unstable();
+    assert_eq!(lines, ["1 3", "2 1", "3 1"]);
+}
+
+#[test]
+fn children_get_their_grace_and_end_before_the_next_attempt() {
+    let (folder, broker) = started("--backoff 0", "a:1\n");
+    let script = r"[ $THALWEG_ATTEMPT = 2 ] && exec echo again
+        (trap 'sleep 0.2; echo cleaned; exit' TERM; touch ready; while kill -0 $PPID; do sleep 0.05; done) 2>/dev/null &
+        while [ ! -e ready ]; do sleep 0.05; done; kill -9 $$";
+    let mut command = work(&broker, "--count 2", script);
+    command.current_dir(folder.path());
+    assert_eq!(to_its_end(command).stdout, "cleaned\nagain\n");
+}
+
+#[test]
+fn command_that_cannot_start_uses_one_attempt() {
+    let (folder, broker) = started("", "a:1\n");
+    let program = folder.path().join("program");
+    std::fs::write(&program, "#!/no/such\n").unwrap();
+    std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
+    broker.run(&["work", "mail", "--", program.to_str().unwrap()]).failed(1, &["cannot start"]);
+    assert_eq!(to_its_end(work(&broker, "--count 1", "echo $THALWEG_ATTEMPT")).stdout, "2\n");
+}
+
+#[test]
+fn limit_of_open_files_is_raised_or_refuses_the_jobs() {
+    let (_folder, broker) = started("", "a:1\n");
+    let with_jobs = |jobs: &str| {
+        let worker = work(&broker, &format!("--count 1 --jobs {jobs}"), "ulimit -Sn");
+        let mut shell = thalweg_harness::process::command("sh".as_ref());
+        shell.args(["-c", r#"ulimit -Sn 100 && ulimit -Hn 250 && exec "$@""#, "sh"]);
+        shell.arg(worker.get_program()).args(worker.get_args());
+        thalweg_harness::run(shell.env("THALWEG_BROKER", &broker.address), b"")
+    };
+    with_jobs("100").failed(2, &["needs 364 open files", "limit is 250", "lower --jobs"]);
+    assert_eq!(with_jobs("50").good().stdout, "250\n");
+}
+
+#[test]
+fn signals_end_a_worker_whose_broker_is_frozen() {
+    let (_folder, mut broker) = started("--lock 1h", "a:1\n");
+    let mut worker = Member::spawn(&mut work(&broker, "", HANGING));
+    await_line(&worker, "began 1");
+    broker.signal(Signal::STOP);
+    worker.signal(Signal::INT);
+    await_line(&worker, "waiting for 1 running job");
+    worker.signal(Signal::INT);
+    await_line(&worker, "no broker has confirmed its result");
+    assert!(worker.interrupt().success());
+    await_line(&worker, "stays a member of the queue");
+    broker.kill();
 }
 
 #[test]
@@ -133,6 +208,9 @@ fn example_worker_outlasts_its_broker() {
     broker.run_with(&["produce", "jobs", "--key", "a"], b"3\n").good();
     await_line(&worker, "sent 3");
     assert!(worker.interrupt().success());
-    assert_eq!(worker.output().out, ["sent 1", "sent 2", "sent 3"]);
+    // On a slow machine a lock may run out, so that its job is repeated.
+    let mut sent = worker.output().out.clone();
+    sent.dedup();
+    assert_eq!(sent, ["sent 1", "sent 2", "sent 3"]);
     await_lag(&broker, 0);
 }

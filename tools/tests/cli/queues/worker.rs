@@ -85,14 +85,15 @@ async fn worker_holds_its_concurrency_and_stops_in_order() {
 async fn lock_is_renewed_up_to_the_limit() {
     let broker = TestBroker::start_with(SETTINGS);
     let client = broker.client();
-    create(&client, 1, &[(LOCK, "5000")]).await;
+    create(&client, 1, &[(LOCK, "6000")]).await;
     send(&client, "jobs", 1, 1).await;
-    let mut first = start(client.worker("mail").renew_for(Duration::from_secs(4))).await;
-    let hanging = next(&mut first).await;
+    // The first renewal suffices, and may be late by the whole rest of the lock. Other delays only add to the measured time.
     let began = tokio::time::Instant::now();
+    let mut first = start(client.worker("mail").renew_for(Duration::from_secs(6))).await;
+    let hanging = next(&mut first).await;
     let mut second = start(client.worker("mail")).await;
     let successor = next(&mut second).await;
-    assert!(began.elapsed() > Duration::from_secs(6), "the lock was not renewed");
+    assert!(began.elapsed() > Duration::from_secs(7), "the lock was not renewed");
     within(hanging.lost()).await;
     let late = within(hanging.accept()).await.unwrap_err();
     assert_eq!((late.code(), successor.attempt()), (Some(ErrorCode::LockLost), 2));
