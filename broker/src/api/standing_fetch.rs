@@ -36,6 +36,7 @@ pub(crate) struct StandingFetch(Arc<Mutex<Option<Box<WatchedPartitions>>>>);
 
 impl StandingFetch {
     /// Takes the state for one fetch. A fetch that overlaps another fetch of its connection begins without knowledge.
+    #[expect(clippy::unnecessary_box_returns, reason = "the same box comes back after the fetch")]
     pub(super) fn take(&self) -> Box<WatchedPartitions> {
         let mut watched = self.0.locked().take().unwrap_or_default();
         watched.fetches += 1;

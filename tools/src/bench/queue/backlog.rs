@@ -30,8 +30,8 @@ const MIB: f64 = 1024.0 * 1024.0;
 const COMMIT_PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) async fn keys(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
-    let unordered = site.with_queue(false, even_keys(site, false)).await?;
-    let ordered = site.with_queue(true, even_keys(site, true)).await?;
+    let unordered = Box::pin(site.with_queue(false, even_keys(site, false))).await?;
+    let ordered = Box::pin(site.with_queue(true, even_keys(site, true))).await?;
     let (jobs, keys) = (grouped(site.args.jobs), grouped(site.args.keys));
     Ok(vec![
         Figure::new(format!("{jobs} jobs, {keys} keys in order"), ordered, "records/s"),

@@ -52,7 +52,8 @@ impl QueueArgs {
     async fn report(&self, progress: &Progress) -> Result<Report, Failure> {
         let folder = folder(self.target.data_dir.as_deref())?;
         let target = Target::open(&self.target, folder.path()).await?;
-        let figures = self.measure(&target, progress).await.map_err(|it| target.explain(it));
+        let figures =
+            Box::pin(self.measure(&target, progress)).await.map_err(|it| target.explain(it));
         target.end()?;
         let machine = Machine::describe(folder.path(), Some(Durability::Synced));
         Ok(Report { workload: "queue", figures: figures?, machine })
@@ -63,11 +64,17 @@ impl QueueArgs {
         let mut figures = Vec::new();
         for measurement in &self.only {
             figures.extend(match measurement {
-                Measurement::Latency => site.with_queue(true, single::latency(&site)).await?,
+                Measurement::Latency => {
+                    Box::pin(site.with_queue(true, single::latency(&site))).await?
+                }
                 Measurement::Keys => backlog::keys(&site).await?,
-                Measurement::StuckKey => site.with_queue(true, backlog::stuck_key(&site)).await?,
-                Measurement::Workers => site.with_queue(false, workers::measure(&site)).await?,
-                Measurement::Zipf => site.with_queue(true, backlog::zipf(&site)).await?,
+                Measurement::StuckKey => {
+                    Box::pin(site.with_queue(true, backlog::stuck_key(&site))).await?
+                }
+                Measurement::Workers => {
+                    Box::pin(site.with_queue(false, workers::measure(&site))).await?
+                }
+                Measurement::Zipf => Box::pin(site.with_queue(true, backlog::zipf(&site))).await?,
             });
         }
         Ok(figures)
