@@ -11,7 +11,10 @@ use super::topic_settings::{
 };
 use super::{NewTopic, Refusal, Rules, TopicChange};
 use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
-use crate::metadata::record::{OPERATIONS_SINCE, Record, TopicConfigChanged};
+use crate::metadata::record::{OPERATIONS_SINCE, QUEUES_SINCE, Record, TopicConfigChanged};
+
+/// The releases before [`QUEUES_SINCE`] do not know this setting.
+const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 
 /// The new values of settings; `None` restores the default.
 type Values<'a> = Vec<(&'a str, Option<String>)>;
@@ -145,6 +148,14 @@ impl Owner<'_> {
         if !is_upgraded && let Some(setting) = self.needs_upgrade(&settings, rules) {
             let (found, needed) = (self.metadata_version, OPERATIONS_SINCE);
             let name = self.name.clone();
+            return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
+        }
+        let takes_letters = values.iter().find(|(name, _)| *name == TAKES_DEAD_LETTERS);
+        if self.metadata_version < QUEUES_SINCE
+            && let Some((key, Some(value))) = takes_letters
+        {
+            let (found, needed) = (self.metadata_version, QUEUES_SINCE);
+            let (name, setting) = (self.name.clone(), format!("{key}={value}"));
             return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
         }
         Ok(settings.to_stored(self.minimum_max, self.metadata_version))

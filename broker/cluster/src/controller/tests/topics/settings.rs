@@ -195,6 +195,16 @@ fn values_that_the_earlier_release_refuses_need_the_upgrade() {
 }
 
 #[test]
+fn setting_for_dead_letters_waits_for_queues() {
+    let mut cluster = Cluster::before_upgrade(1);
+    let topic = || with_config("errors.deadletterqueue.group.enable", "true");
+    cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
+    assert!(matches!(create(&mut cluster, topic()), Err(Refusal::ConfigNotUpgraded { .. })));
+    cluster.submit(&ControllerRequest::Upgrade { version: crate::QUEUES_SINCE }).unwrap();
+    create(&mut cluster, topic()).unwrap();
+}
+
+#[test]
 fn settings_keep_their_earlier_form_until_the_upgrade() {
     let mut cluster = Cluster::before_upgrade(3);
     cluster.create(new_topic("t", 1, 3));
