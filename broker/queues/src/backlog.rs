@@ -126,9 +126,16 @@ impl Backlog {
             let raised =
                 self.keys.extend(Offset::ZERO..=log_start, log_start == self.end, [].iter());
             self.advance_cursors(raised);
+            lost += self.forget(Offset::ZERO, log_start, |_| true);
         }
         // A record that was locked then may have failed since.
-        lost + self.forget(Offset::ZERO, log_start, |_| true)
+        while let Some(&offset) = self.entries.index().available.first()
+            && offset < log_start
+        {
+            self.finish(offset);
+            lost += 1;
+        }
+        lost
     }
 
     /// Finishes the removed records in a range, except those that a worker has or that need a letter. Returns their number.

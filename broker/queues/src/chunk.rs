@@ -132,8 +132,13 @@ impl DecodedBatch {
         if indexes.len() == self.records.len() {
             target.extend_from_slice(&self.stored);
         } else {
-            excerpt(&self.header, indexes.iter().map(|index| self.encoded(*index)), target);
+            self.write_uncompressed(indexes, target);
         }
+    }
+
+    /// Appends an uncompressed batch with the records that have these ascending indexes.
+    pub(crate) fn write_uncompressed(&self, indexes: &[usize], target: &mut Vec<u8>) {
+        excerpt(&self.header, indexes.iter().map(|index| self.encoded(*index)), target);
     }
 }
 

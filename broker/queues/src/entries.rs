@@ -9,6 +9,7 @@
 //! Locked    -> finished:  accepted
 //! Locked    -> Delayed:   failed: released, or the lock expires
 //! Locked    -> Available: returned, or failed without a back-off
+//! Locked    -> Available: its response was never sent; the number of attempts falls again
 //! Locked    -> Dead:      rejected, or the last attempt fails
 //! Dead      -> finished:  the dead letter is committed, or none is configured
 //! finished  -> Cursor:    further records of its key may follow, and a rescan must find them

@@ -26,7 +26,7 @@ pub struct Letter {
     pub offset: Offset,
     pub attempts: u16,
     pub message: String,
-    /// A batch with only the record, if the letter copies it.
+    /// An uncompressed batch with only the record, if the letter copies it.
     pub record: Option<Bytes>,
 }
 

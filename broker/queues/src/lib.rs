@@ -24,6 +24,7 @@ mod entries;
 mod keys;
 mod letter;
 mod queue;
+mod read_ahead;
 mod request;
 mod requests;
 mod saver;

@@ -1,7 +1,7 @@
 //! One queue on one broker: its requests, its share partitions, and the one call to its shard that is in flight.
 //!
 //! The driver passes any number of events, and then calls [`Queue::step`]. `calls` opens and saves the share partitions;
-//! `fetches` serves the waiting fetches.
+//! `fetches` serves the waiting fetches; `unsent` returns the records that no worker will see.
 //!
 //! ```text
 //! Closed   -> Opening:   a request needs the partition, and a call goes to the shard
@@ -13,6 +13,7 @@
 
 mod calls;
 mod fetches;
+mod unsent;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +28,7 @@ use crate::chunk::Chunk;
 use crate::context::QueueContext;
 use crate::effect::{Effect, ShareId};
 use crate::request::{Acknowledgement, Member, QueueError, Request, RequestId};
-use crate::requests::{Pending, Requests};
+use crate::requests::{Granted, Pending, Requests};
 use crate::share_partition::SharePartition;
 use crate::tally::Tally;
 
@@ -40,7 +41,7 @@ const IDLE_MAX: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub struct Queue {
     group: String,
-    slots: BTreeMap<TopicPartition, Slot>,
+    tracked: BTreeMap<TopicPartition, Tracked>,
     requests: Requests,
     call: Option<Call>,
     /// The number of share partitions that were begun.
@@ -53,19 +54,28 @@ pub struct Queue {
 
 /// A partition that requests have named.
 #[derive(Debug)]
-struct Slot {
+struct Tracked {
     id: ShareId,
     stage: Stage,
-    /// The number of waiting fetches, and of those among them that acquire.
-    fetches: (usize, usize),
-    /// Whether a fetch has named it or got its records since its last work began. The next fetch is then likely, so the share
-    /// partition opens and reads ahead. Otherwise it would starve while other partitions serve each fetch at once.
+    fetches: Fetches,
+    /// Whether a fetch has named the partition, or got records from it, since the last step. The share partition then opens
+    /// and reads ahead although no fetch waits. Otherwise it would starve while other partitions serve each fetch at once.
     expects_fetch: bool,
+    /// Whether the latest request may add the topic to the queue.
+    may_add_topic: bool,
     /// The acknowledgements by receipt that wait for the open, each with its index in its request.
     deferred: Vec<(RequestId, usize)>,
     used: Monotonic,
     /// The time of its last step in a call.
     called: Monotonic,
+}
+
+/// The numbers of the fetches that wait for a partition.
+#[derive(Debug, Default)]
+struct Fetches {
+    waiting: usize,
+    /// Those among them that acquire.
+    acquiring: usize,
 }
 
 #[derive(Debug)]
@@ -96,7 +106,7 @@ struct Call {
     repeats: Option<Monotonic>,
 }
 
-impl Slot {
+impl Tracked {
     fn share(&mut self) -> Option<&mut SharePartition> {
         if let Stage::Open(share) = &mut self.stage { Some(share) } else { None }
     }
@@ -107,7 +117,7 @@ impl Queue {
     pub fn new(group: String, seed: u64) -> Self {
         Self {
             group,
-            slots: BTreeMap::new(),
+            tracked: BTreeMap::new(),
             requests: Requests::default(),
             call: None,
             shares: 0,
@@ -143,7 +153,8 @@ impl Queue {
     /// Forgets a request whose client is gone. The records that it has acquired are returned.
     pub fn abandon(&mut self, id: RequestId) {
         self.end_fetch(id);
-        self.requests.remove(id);
+        let granted = self.requests.remove(id).map(|pending| pending.granted);
+        self.take_back(granted.unwrap_or_default());
     }
 
     /// The connection of a member's session has ended.
@@ -159,25 +170,25 @@ impl Queue {
         result: Result<Chunk, ApiError>,
         context: &QueueContext<'_>,
     ) {
-        if let Some(share) = self.slot_of(id).and_then(Slot::share) {
+        if let Some(share) = self.tracked_as(id).and_then(Tracked::share) {
             share.on_read(result, context);
         }
     }
 
     /// The result of an [`Effect::Find`]: the offset of the record, if there is one.
     pub fn on_found(&mut self, id: ShareId, result: Result<Option<Offset>, ApiError>) {
-        let Some(Slot { stage: Stage::Locating(_, location), .. }) = self.slot_of(id) else {
+        let Some(Tracked { stage: Stage::Locating(_, location), .. }) = self.tracked_as(id) else {
             return;
         };
         match result {
             Ok(offset) => *location = Location::Found(offset),
-            Err(error) => self.remove_slot(id.at, &error),
+            Err(error) => self.untrack(id.at, &error),
         }
     }
 
     /// The result of an [`Effect::AppendLetters`].
     pub fn on_letters(&mut self, id: ShareId, is_committed: bool, context: &QueueContext<'_>) {
-        if let Some(share) = self.slot_of(id).and_then(Slot::share) {
+        if let Some(share) = self.tracked_as(id).and_then(Tracked::share) {
             share.on_letters(is_committed, context);
         }
     }
@@ -185,6 +196,8 @@ impl Queue {
     /// Acts on the events so far and on the time. Call it also when a log has changed, and at the time of
     /// [`next_step`](Self::next_step). After a violation, the queue must be dropped together with its effects.
     pub fn step(&mut self, context: &QueueContext<'_>) -> Result<Vec<Effect>, Violation> {
+        self.take_back_stale_deliveries(context);
+        self.remove_orphans();
         for at in self.partitions().collect::<Vec<_>>() {
             self.update(at, context);
         }
@@ -200,10 +213,10 @@ impl Queue {
 
     /// The time of the next step; `None` if the queue has nothing left and may be dropped.
     pub fn next_step(&self, context: &QueueContext<'_>) -> Option<Monotonic> {
-        if self.slots.is_empty() && self.requests.is_empty() {
+        if self.tracked.is_empty() && self.requests.is_empty() {
             return None;
         }
-        let changes = self.slots.values().filter_map(|slot| match &slot.stage {
+        let changes = self.tracked.values().filter_map(|tracked| match &tracked.stage {
             Stage::Open(share) => share.next_change(context),
             _ => None,
         });
@@ -213,7 +226,7 @@ impl Queue {
 
     /// The partitions whose logs matter, in ascending order.
     pub fn partitions(&self) -> impl ExactSizeIterator<Item = TopicPartition> {
-        self.slots.keys().copied()
+        self.tracked.keys().copied()
     }
 
     /// The events since the last call.
@@ -224,48 +237,45 @@ impl Queue {
     }
 
     fn open_shares(&mut self) -> impl Iterator<Item = &mut SharePartition> {
-        self.slots.values_mut().filter_map(Slot::share)
+        self.tracked.values_mut().filter_map(Tracked::share)
     }
 
-    fn slot_of(&mut self, id: ShareId) -> Option<&mut Slot> {
-        self.slots.get_mut(&id.at).filter(|slot| slot.id == id)
+    fn tracked_as(&mut self, id: ShareId) -> Option<&mut Tracked> {
+        self.tracked.get_mut(&id.at).filter(|tracked| tracked.id == id)
     }
 
-    /// Makes sure that the partition has a slot, unless this broker does not lead it.
-    fn use_slot(
-        &mut self,
-        at: TopicPartition,
-        context: &QueueContext<'_>,
-    ) -> Result<(), QueueError> {
+    /// Makes sure that the partition is tracked, unless this broker does not lead it.
+    fn track(&mut self, at: TopicPartition, context: &QueueContext<'_>) -> Result<(), QueueError> {
         let now = context.now;
-        if let Some(slot) = self.slots.get_mut(&at) {
-            slot.used = now;
+        if let Some(tracked) = self.tracked.get_mut(&at) {
+            tracked.used = now;
             return Ok(());
         }
         let leader_epoch = context.logs.facts(at).map_err(QueueError::Log)?.leader_epoch;
         self.shares += 1;
-        let slot = Slot {
+        let tracked = Tracked {
             id: ShareId { at, leader_epoch, number: self.shares },
             stage: Stage::Closed(now),
-            fetches: (0, 0),
+            fetches: Fetches::default(),
+            may_add_topic: false,
             expects_fetch: false,
             deferred: Vec::new(),
             used: now,
             called: Monotonic::ZERO,
         };
-        self.slots.insert(at, slot);
+        self.tracked.insert(at, tracked);
         Ok(())
     }
 
     /// Applies one acknowledgement of a request, or defers it until its share partition is open.
     fn acknowledge(&mut self, id: RequestId, index: usize, context: &QueueContext<'_>) {
         let Some(at) = self.requests.get(id).map(|it| it.acknowledgements[index].0) else { return };
-        let used = self.use_slot(at, context);
+        let used = self.track(at, context);
         let Some(pending) = self.requests.get_mut(id) else { return };
         let acknowledgement = &pending.acknowledgements[index].1;
         let begun = used.and_then(|()| {
-            let slot = self.slots.get_mut(&at).ok_or(QueueError::Unconfirmed)?;
-            match (&mut slot.stage, acknowledgement) {
+            let tracked = self.tracked.get_mut(&at).ok_or(QueueError::Unconfirmed)?;
+            match (&mut tracked.stage, acknowledgement) {
                 (Stage::Open(share), _) => share.acknowledge(
                     (id, index),
                     pending.member.as_ref(),
@@ -273,7 +283,8 @@ impl Queue {
                     context,
                 ),
                 (_, Acknowledgement::Receipt(..)) => {
-                    slot.deferred.push((id, index));
+                    tracked.deferred.push((id, index));
+                    tracked.may_add_topic = false;
                     Ok(())
                 }
                 // No lock of a member outlasts its share partition.
@@ -292,22 +303,25 @@ impl Queue {
     fn update(&mut self, at: TopicPartition, context: &QueueContext<'_>) {
         let log = match context.logs.facts(at) {
             Ok(log) => log,
-            Err(error) => return self.remove_slot(at, &error),
+            Err(error) => return self.untrack(at, &error),
         };
-        if self.slots.get(&at).is_some_and(|slot| slot.id.leader_epoch != log.leader_epoch) {
+        if self.tracked.get(&at).is_some_and(|tracked| tracked.id.leader_epoch != log.leader_epoch)
+        {
             self.close(at, context.now);
         }
-        let Some(slot) = self.slots.get_mut(&at) else { return };
-        slot.id.leader_epoch = log.leader_epoch;
-        if slot.fetches.0 > 0 {
-            slot.used = context.now;
+        let Some(tracked) = self.tracked.get_mut(&at) else { return };
+        tracked.id.leader_epoch = log.leader_epoch;
+        if tracked.fetches.waiting > 0 {
+            tracked.used = context.now;
         }
-        if context.now.since(slot.used) >= IDLE_MAX && slot.share().is_none_or(|it| it.is_idle()) {
+        if context.now.since(tracked.used) >= IDLE_MAX
+            && tracked.share().is_none_or(|it| it.is_idle())
+        {
             self.close(at, context.now);
-            self.slots.remove(&at);
+            self.tracked.remove(&at);
             return;
         }
-        match slot.share() {
+        match tracked.share() {
             Some(share) => share.update(log, context),
             None => self.locate(at, log, context),
         }
@@ -315,10 +329,10 @@ impl Queue {
 
     /// Drops the state of a share partition, which is opened again from `reopens` on. Its acknowledgements stay unconfirmed.
     fn close(&mut self, at: TopicPartition, reopens: Monotonic) {
-        let Some(slot) = self.slots.get_mut(&at) else { return };
+        let Some(tracked) = self.tracked.get_mut(&at) else { return };
         self.shares += 1;
-        slot.id.number = self.shares;
-        if let Stage::Open(share) = std::mem::replace(&mut slot.stage, Stage::Closed(reopens)) {
+        tracked.id.number = self.shares;
+        if let Stage::Open(share) = std::mem::replace(&mut tracked.stage, Stage::Closed(reopens)) {
             self.tally.add(&share.tally);
             for ticket in share.into_tickets() {
                 self.requests.complete_part(ticket.request);
@@ -327,10 +341,12 @@ impl Queue {
     }
 
     /// Forgets a partition that cannot be served here, and fails the requests that wait for it.
-    fn remove_slot(&mut self, at: TopicPartition, error: &ApiError) {
+    fn untrack(&mut self, at: TopicPartition, error: &ApiError) {
         self.close(at, Monotonic::ZERO);
         self.fail_fetches(at, error);
-        for (id, index) in self.slots.remove(&at).map(|slot| slot.deferred).unwrap_or_default() {
+        for (id, index) in
+            self.tracked.remove(&at).map(|tracked| tracked.deferred).unwrap_or_default()
+        {
             if let Some(pending) = self.requests.complete_part(id) {
                 pending.response.acknowledged[index] = Err(QueueError::Log(error.clone()));
             }
@@ -347,13 +363,16 @@ impl Queue {
                 continue;
             }
             // A fetch whose records were not saved in time waits on.
-            if pending.fetch.is_some() && !pending.has_records() && pending.may_wait(now) {
+            if pending.fetch.is_some() && pending.granted.is_empty() && pending.may_wait(now) {
                 self.begin_fetch(id, context);
                 continue;
             }
-            let Some(Pending { mut response, expires, .. }) = self.requests.remove(id) else {
-                continue;
-            };
+            let Some(mut pending) = self.requests.remove(id) else { continue };
+            for Granted { share, delivery, expires } in std::mem::take(&mut pending.granted) {
+                pending.note_locks(expires);
+                pending.response.partitions.push((share.at, Ok(delivery)));
+            }
+            let Pending { mut response, expires, .. } = pending;
             response.lock = expires.map_or(context.settings.lock_duration, |it| it.since(now));
             self.effects.push(Effect::Respond(id, Ok(response)));
         }

@@ -38,6 +38,8 @@ pub struct Fetch {
     pub wait: Duration,
     /// Otherwise the fetch only reports that it could acquire a record.
     pub acquires: bool,
+    /// Whether a topic that is new to the queue becomes one of its topics. Otherwise its partitions fail.
+    pub may_add_topics: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,7 +9,10 @@ use std::time::Duration;
 use thalweg_base::Monotonic;
 use thalweg_protocol::TopicPartition;
 
-use crate::request::{Acknowledgement, Fetch, Member, QueueError, Request, RequestId, Response};
+use crate::effect::ShareId;
+use crate::request::{
+    Acknowledgement, Delivery, Fetch, Member, QueueError, Request, RequestId, Response,
+};
 
 /// The longest time for which a fetch without a wait waits for opens and reads.
 const BRIEF_WAIT: Duration = Duration::from_secs(2);
@@ -18,9 +21,11 @@ const BRIEF_WAIT: Duration = Duration::from_secs(2);
 pub(crate) struct Pending {
     pub(crate) member: Option<Member>,
     pub(crate) acknowledgements: Vec<(TopicPartition, Acknowledgement)>,
-    /// Its partitions are distinct. Those that have failed are removed.
+    /// Its partitions are distinct and sorted. Those that have failed are removed.
     pub(crate) fetch: Option<Fetch>,
     pub(crate) response: Response,
+    /// The deliveries whose locks run already. They join the response when it is sent.
+    pub(crate) granted: Vec<Granted>,
     /// The number of parts for which the response waits.
     pub(crate) parts: usize,
     /// The earliest end of the locks in the response.
@@ -30,6 +35,13 @@ pub(crate) struct Pending {
     pub(crate) is_brief: bool,
     wait_end: Monotonic,
     deadline: Monotonic,
+}
+
+#[derive(Debug)]
+pub(crate) struct Granted {
+    pub(crate) share: ShareId,
+    pub(crate) delivery: Delivery,
+    pub(crate) expires: Monotonic,
 }
 
 #[derive(Debug, Default)]
@@ -43,6 +55,10 @@ pub(crate) struct Requests {
     timers: BTreeSet<(Monotonic, RequestId)>,
     /// The requests that may be complete.
     pub(crate) touched: BTreeSet<RequestId>,
+    /// The requests that may have granted deliveries.
+    pub(crate) holding: BTreeSet<RequestId>,
+    /// Whether a request has ended before its parts, which are still to be removed.
+    pub(crate) has_orphans: bool,
 }
 
 impl Pending {
@@ -59,6 +75,7 @@ impl Pending {
             acknowledgements,
             fetch,
             response: Response { acknowledged, ..Response::default() },
+            granted: Vec::new(),
             parts: 0,
             expires: None,
             arrived: now,
@@ -80,20 +97,16 @@ impl Pending {
         self.deadline <= now
     }
 
-    pub(crate) fn has_records(&self) -> bool {
-        self.response.partitions.iter().any(|(_, delivery)| delivery.is_ok())
-    }
-
     pub(crate) fn note_locks(&mut self, expires: Monotonic) {
         self.expires = Some(self.expires.map_or(expires, |other| other.min(expires)));
     }
 
-    /// Reports the error of a partition soon, as a fetch of a consumer does.
-    pub(crate) fn fail_partition(&mut self, at: TopicPartition, error: QueueError) {
+    /// Reports the errors of partitions soon, as a fetch of a consumer does. The partitions must be sorted.
+    pub(crate) fn fail_partitions(&mut self, failed: Vec<(TopicPartition, QueueError)>) {
         if let Some(fetch) = &mut self.fetch {
-            fetch.partitions.retain(|other| *other != at);
+            fetch.partitions.retain(|at| failed.binary_search_by_key(at, |it| it.0).is_err());
         }
-        self.response.partitions.push((at, Err(error)));
+        self.response.partitions.extend(failed.into_iter().map(|(at, error)| (at, Err(error))));
         self.is_brief = true;
     }
 }
@@ -126,6 +139,8 @@ impl Requests {
     /// Removes a request that does not fetch.
     pub(crate) fn remove(&mut self, id: RequestId) -> Option<Pending> {
         let pending = self.pending.remove(&id)?;
+        self.holding.remove(&id);
+        self.has_orphans |= pending.parts > 0;
         self.timers.remove(&(pending.wait_end, id));
         self.timers.remove(&(pending.deadline, id));
         Some(pending)

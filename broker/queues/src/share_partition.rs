@@ -8,8 +8,6 @@ mod reads;
 
 pub(crate) use reads::Demand;
 
-use std::collections::VecDeque;
-use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
@@ -22,10 +20,10 @@ use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
 
 use crate::backlog::Backlog;
 use crate::cache::BatchCache;
-use crate::chunk::DecodedBatch;
 use crate::context::{LogFacts, QueueContext};
 use crate::effect::ShareId;
 use crate::entries::State;
+use crate::read_ahead::ReadAhead;
 use crate::request::{Delivery, RequestId};
 use crate::saver::Saver;
 use crate::stored::entries_of;
@@ -35,6 +33,7 @@ use crate::tally::Tally;
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they change independently")]
 pub(crate) struct SharePartition {
     id: ShareId,
     log: LogFacts,
@@ -46,21 +45,24 @@ pub(crate) struct SharePartition {
     /// The isolation with which `cache` and `ahead` were read.
     isolation: Isolation,
     cache: BatchCache,
-    /// The batches from the scanned end on that are read already, and the offset up to which they cover the log.
-    ahead: (VecDeque<Arc<DecodedBatch>>, Offset),
+    ahead: ReadAhead,
     reading: Option<(Purpose, Isolation)>,
     /// The last failed read, and the time of the next read.
     read_failure: Option<(ApiError, Monotonic)>,
-    /// The cursor of the last rescan, and whether no scan has followed it.
-    rescanned: (Offset, bool),
+    /// The cursor of the last rescan.
+    rescanned_cursor: Offset,
+    /// The last scan or rescan. They take turns.
+    last_turn: Purpose,
     is_scan_paused: bool,
     /// Whether the saves in the shard's broker exceed their memory.
     is_shard_full: bool,
 
     /// The latest time at which a lock that was granted here expires.
     locks_end: Monotonic,
-    /// The number of available records for which waiting workers were woken, and until when that counts.
-    promised: (usize, Monotonic),
+    /// The number of available records for which waiting workers were woken.
+    promised: usize,
+    /// The time until which `promised` counts.
+    promise_end: Monotonic,
     /// The offsets whose letters are under way.
     letters: Vec<Offset>,
     letters_resume: Monotonic,
@@ -71,8 +73,10 @@ pub(crate) struct SharePartition {
     /// Whether the next save must not wait for [`SAVE_INTERVAL`], although no response waits.
     is_urgent: bool,
     in_flight: Option<InFlight>,
-    /// The number of stored saves, and the time at which the shard last confirmed this state.
-    confirmed: (u64, Monotonic),
+    /// The number of stored saves.
+    confirmed_saves: u64,
+    /// The time at which the shard last confirmed this state.
+    confirmed_at: Monotonic,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,14 +152,16 @@ impl SharePartition {
             random: fastrand::Rng::with_seed(seed),
             isolation: context.settings.isolation(),
             cache: BatchCache::default(),
-            ahead: (VecDeque::new(), end),
+            ahead: ReadAhead::NONE,
             reading: None,
             read_failure: None,
-            rescanned: (Offset::NONE, false),
+            rescanned_cursor: Offset::NONE,
+            last_turn: Purpose::Scan,
             is_scan_paused: false,
             is_shard_full: false,
             locks_end,
-            promised: (0, context.now),
+            promised: 0,
+            promise_end: context.now,
             letters: Vec::new(),
             letters_resume: context.now,
             saver: Saver::new(opened.basis),
@@ -163,7 +169,8 @@ impl SharePartition {
             // Until a save has the first offset, the next leader would choose a later one.
             is_urgent: newest.is_none(),
             in_flight: None,
-            confirmed: (0, context.now),
+            confirmed_saves: 0,
+            confirmed_at: context.now,
         })
     }
 
@@ -172,7 +179,7 @@ impl SharePartition {
         self.log = log;
         if self.isolation != context.settings.isolation() {
             self.isolation = context.settings.isolation();
-            (self.cache, self.ahead) = (BatchCache::default(), (VecDeque::new(), Offset::ZERO));
+            (self.cache, self.ahead) = (BatchCache::default(), ReadAhead::NONE);
         }
         self.expire_locks(context);
         while let Some(&(due, offset)) = self.backlog.entries.index().delayed.first()
@@ -182,8 +189,8 @@ impl SharePartition {
         }
         self.tally.lost += self.backlog.forget_below(log.log_start);
         self.read_failure.take_if(|(_, resumes)| *resumes <= context.now);
-        if self.promised.1 <= context.now {
-            self.promised.0 = 0;
+        if self.promise_end <= context.now {
+            self.promised = 0;
         }
     }
 
@@ -193,7 +200,7 @@ impl SharePartition {
         let delay = |ms: i64| context.now.plus(Duration::from_millis(ms.max(0).unsigned_abs()));
         let due = index.delayed.first().map(|(due, _)| delay(due.since(context.wall)));
         let expiry = index.expiring.first().map(|(expires, _)| *expires);
-        [due, expiry, (self.promised.0 > 0).then_some(self.promised.1)].into_iter().flatten().min()
+        [due, expiry, (self.promised > 0).then_some(self.promise_end)].into_iter().flatten().min()
     }
 
     /// Whether the state may be dropped: it is saved, and no time changes it before the next fetch.
@@ -210,7 +217,7 @@ impl SharePartition {
     }
 
     fn is_stale(&self, now: Monotonic) -> bool {
-        now.since(self.confirmed.1) >= SAVE_INTERVAL
+        now.since(self.confirmed_at) >= SAVE_INTERVAL
     }
 
     fn has_changes(&self) -> bool {
@@ -257,7 +264,8 @@ impl SharePartition {
         is_shard_full: bool,
         now: Monotonic,
     ) -> Option<(Vec<Ticket>, LockTerm)> {
-        (self.confirmed, self.is_shard_full) = ((self.saver.made(), now), is_shard_full);
+        (self.confirmed_saves, self.confirmed_at) = (self.saver.made(), now);
+        self.is_shard_full = is_shard_full;
         self.in_flight.take().map(|InFlight { tickets, term }| (tickets, term))
     }
 
@@ -265,6 +273,22 @@ impl SharePartition {
     pub(crate) fn skip_save(&mut self, context: &QueueContext<'_>) -> (Vec<Ticket>, LockTerm) {
         let term = LockTerm { sent: context.now, duration: context.settings.lock_duration };
         (std::mem::take(&mut self.unsaved), term)
+    }
+
+    /// Removes the tickets for which nobody waits any more, and undoes their locks and renewals. Returns their requests.
+    pub(crate) fn withdraw_tickets(&mut self, is_void: impl Fn(&Ticket) -> bool) -> Vec<RequestId> {
+        let in_flight = self.in_flight.iter_mut().map(|it| &mut it.tickets);
+        let mut void = Vec::new();
+        for tickets in in_flight.chain([&mut self.unsaved]) {
+            void.extend(tickets.extract_if(.., |ticket| is_void(ticket)));
+        }
+        for ticket in &void {
+            match &ticket.part {
+                Part::Acknowledged(_, renewed) => self.cancel_renewal(renewed),
+                Part::Acquired(delivery) => self.take_back(delivery),
+            }
+        }
+        void.into_iter().map(|ticket| ticket.request).collect()
     }
 
     /// The tickets that no save will confirm any more.

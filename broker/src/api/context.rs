@@ -29,6 +29,8 @@ pub(crate) struct Context {
     pub(crate) early_end: Option<CancellationToken>,
     /// The bytes that the client's quota allows a fetch or a search to read, if it has a quota. 0 while the client is in debt.
     pub(crate) fetch_allowance: Option<usize>,
+    /// The free memory for responses when the request arrived.
+    pub(crate) response_room: usize,
     pub(crate) append_queue: AppendQueue,
     /// The time from the last response on the connection to the arrival of the request.
     pub(crate) silence: Duration,

@@ -175,11 +175,11 @@ mod tests {
     fn calls_of_queues_keep_their_bytes() {
         let check_call = |call, hex| check(&call, ShardCall::encode, ShardCall::decode, hex);
         let (group, at) = (|| "g".to_owned(), partition());
-        let open = ShareStep::Open { leader_epoch: LeaderEpoch::new(5) };
+        let open = ShareStep::Open { leader_epoch: LeaderEpoch::new(5), may_add_topic: true };
         let steps = vec![(at, open), (at, ShareStep::Compare { basis: Basis::Save { id: 6 } })];
         check_call(
             ShardCall::Queue { call: QueueCall { group: group(), steps } },
-            "04 0001 67 00000002 P 00 00000005 P 01 00 0000000000000006",
+            "04 0001 67 00000002 P 00 00000005 01 P 01 00 0000000000000006",
         );
         let letter = Letter { offset: Offset::new(8), attempts: 2, message: group(), record: None };
         let letters = Letters {

@@ -208,7 +208,7 @@ async fn backlog_does_not_starve_another_partition() {
     let fixture = start().await;
     create(&fixture.client(), "busy", 1, &[]).await;
     let mut member = Member::new(&fixture, "both", "1").await;
-    member.client.produce(9, "busy", batch(&["x"; BACKLOG])).await;
+    member.client.produce(9, "busy", batch(&vec!["x"; BACKLOG])).await;
     let queue = NewQueue::new("both").topic("t").topic("busy");
     within(fixture.client().admin().create_queue(queue)).await.unwrap();
     let quiet = member.topic;
@@ -267,6 +267,10 @@ async fn bad_acknowledgements_change_nothing() {
         assert_eq!(one.acknowledge(batches).await, expected, "{batches:?}");
     }
     assert_ne!(one.acknowledge(&[(i64::MIN, i64::MAX, &[ACCEPT, ACCEPT])]).await, ErrorCode::NONE);
+    let mut twice = one.fetch_request(1, &[(0, 1, &[ACCEPT])]);
+    twice.topics.extend(one.topics(&[(0, 1, &[ACCEPT])]));
+    assert_eq!(one.client.call(2, &twice).await.error_code, invalid);
+    one.epoch -= 1;
     assert_eq!(one.acknowledge(&[(0, 1, &[ACCEPT])]).await, ErrorCode::NONE);
     assert_eq!(one.acknowledge(&[(0, 1, &[ACCEPT])]).await, lost);
 }

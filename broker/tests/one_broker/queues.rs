@@ -337,6 +337,36 @@ async fn group_becomes_a_queue_at_its_offsets() {
 }
 
 #[tokio::test]
+async fn group_takes_the_given_start_where_it_has_no_offset() {
+    let mut jobs = Jobs::start(&[]).await;
+    create(&jobs.client, "two", 2, &[]).await;
+    let (producer, admin) = (jobs.client.producer().build().await.unwrap(), jobs.client.admin());
+    publish(&producer, "two", 1, &numbered("old", 2)).await;
+    within(admin.commit_group_offsets("old", [CommitOffset::new("two", 0, Offset::ZERO)]))
+        .await
+        .unwrap();
+    let queue = NewQueue::new("old").topic("two").start_at(thalweg_client::StartAt::Latest);
+    within(admin.create_queue(queue)).await.unwrap();
+    publish(&producer, "two", 1, &numbered("new", 1)).await;
+    jobs.queue = jobs.client.queue("old");
+    jobs.take(&[&numbered("new", 1)[0]]).await;
+}
+
+#[tokio::test]
+async fn receiver_does_not_bring_back_a_removed_topic() {
+    let jobs = Jobs::start(&[("share.auto.offset.reset", "earliest")]).await;
+    jobs.send(&["a"]).await;
+    jobs.decide(&jobs.take(&["a"]).await[0], Verdict::Accept).await.unwrap();
+    create(&jobs.client, "other", 1, &[]).await;
+    jobs.send_all([Record::to("other").value("b")]).await;
+    let admin = jobs.client.admin();
+    within(admin.delete_group("mail")).await.unwrap();
+    within(admin.create_queue(NewQueue::new("mail").topic("other"))).await.unwrap();
+    jobs.take(&["b"]).await;
+    assert_eq!(within(admin.describe_group("mail")).await.unwrap().offsets.len(), 1);
+}
+
+#[tokio::test]
 async fn invalid_settings_change_nothing() {
     let jobs = Jobs::start(&[]).await;
     let admin = jobs.client.admin();

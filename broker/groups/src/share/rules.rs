@@ -65,12 +65,15 @@ impl Groups {
             return Ok(each);
         }
         let name = Name::from(commit.group.as_str());
+        let was_queue = self.groups.get(&name).is_some_and(Group::is_queue);
         self.make_queue(&name, context.wall);
         for (item, _) in commit.items.iter().zip(&each).filter(|(_, it)| it.1.is_ok()) {
             let at = item.partition;
+            // Only a queue starts at 0 in a partition without an offset. Another group takes the given offset.
+            let is_given = !was_queue && !self.has_offset(&name, at);
             self.begin_topic(&name, at, context);
             let old = self.groups.get(&name).and_then(|group| group.offsets.get(&at));
-            let has_begun = old.is_some_and(|old| old.offset >= Offset::ZERO);
+            let has_begun = !is_given && old.is_some_and(|old| old.offset >= Offset::ZERO);
             if start == QueueStart::Create && has_begun {
                 continue;
             }
@@ -121,6 +124,16 @@ impl Groups {
         Ok(())
     }
 
+    fn has_offset(&self, name: &Name, at: TopicPartition) -> bool {
+        self.groups.get(name).is_some_and(|group| group.offsets.contains_key(&at))
+    }
+
+    /// Whether the queue has an offset in any partition of the topic of `at`.
+    fn has_topic(&self, name: &Name, at: TopicPartition) -> bool {
+        let has_other = |group: &Group| group.offsets.keys().any(|it| it.topic == at.topic);
+        self.has_offset(name, at) || self.groups.get(name).is_some_and(has_other)
+    }
+
     /// Gives the partition an offset if it has none. In a topic that is new to the queue, all partitions get an empty offset,
     /// for which their leaders apply `share.auto.offset.reset`. A partition that was added later starts at 0.
     fn begin_topic(&mut self, name: &Name, at: TopicPartition, context: &GroupContext<'_>) {
@@ -160,13 +173,21 @@ impl Groups {
         self.needs_barrier |= queue.is_err();
         let name = queue?;
         check_count(&name, call.steps.len())?;
+        // The open of a topic that was created again may come before the tick that notices it.
+        if call.steps.iter().any(|(at, _)| !self.has_offset(&name, *at)) {
+            self.follow_replaced_topics(context);
+        }
         let (mut outcomes, mut opened_bytes) = (Vec::with_capacity(call.steps.len()), 0);
         for (at, step) in call.steps {
             let outcome = match step {
                 ShareStep::Open { .. } if opened_bytes >= OPENED_BYTES_MAX => {
                     Some(StepOutcome::Postponed)
                 }
-                ShareStep::Open { leader_epoch } => {
+                ShareStep::Open { may_add_topic: false, .. } if !self.has_topic(&name, at) => {
+                    self.needs_barrier = true;
+                    Some(StepOutcome::ForeignTopic)
+                }
+                ShareStep::Open { leader_epoch, .. } => {
                     self.open(&name, at, leader_epoch, context).map(|state| {
                         opened_bytes += state.saves.iter().map(Save::bytes).sum::<usize>();
                         StepOutcome::Opened { state }
@@ -265,10 +286,10 @@ impl Groups {
         saved.or_else(|| group.offsets.get(&at).map(commit))
     }
 
-    /// The topics in which a group has offsets or subscriptions. An unknown group has none.
+    /// The topics in which a group has offsets. An unknown group has none.
     pub(crate) fn topics_of(&self, name: &str) -> Vec<TopicId> {
         let Some(group) = self.groups.get(name) else { return Vec::new() };
-        let topics = group.offsets.keys().map(|at| at.topic).chain(group.topics.keys().copied());
+        let topics = group.offsets.keys().map(|at| at.topic);
         topics.collect::<BTreeSet<_>>().into_iter().collect()
     }
 }

@@ -53,6 +53,8 @@ pub struct Opened {
 pub enum ShareStep {
     Open {
         leader_epoch: LeaderEpoch,
+        /// Whether a topic that is new to the queue becomes one of its topics.
+        may_add_topic: bool,
     },
     /// Asks whether the stored state is still this one. A leader without changes notices a reset in this way.
     Compare {
@@ -75,6 +77,8 @@ pub enum StepOutcome {
     Refused,
     /// The reply has no room for the stored state; ask again.
     Postponed,
+    /// The topic does not belong to the queue, and the open may not add it.
+    ForeignTopic,
 }
 
 /// The steps of one queue in the partitions that one broker leads. A repeated call does no harm.
@@ -106,11 +110,17 @@ pub enum QueueStart {
 encode_enum! { Wire: Basis as u8 { 0 => Save { id }, 1 => Commit { offset, time } } }
 
 encode_enum! {
-    Wire: ShareStep as u8 { 0 => Open { leader_epoch }, 1 => Compare { basis }, 2 => Save { save } }
+    Wire: ShareStep as u8 {
+        0 => Open { leader_epoch, may_add_topic },
+        1 => Compare { basis },
+        2 => Save { save }
+    }
 }
 
 encode_enum! {
-    Wire: StepOutcome as u8 { 0 => Opened { state }, 1 => Confirmed, 2 => Refused, 3 => Postponed }
+    Wire: StepOutcome as u8 {
+        0 => Opened { state }, 1 => Confirmed, 2 => Refused, 3 => Postponed, 4 => ForeignTopic
+    }
 }
 
 encode_struct! {

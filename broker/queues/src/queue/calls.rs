@@ -8,9 +8,11 @@ use thalweg_groups::{Basis, QueueCall, QueueReply, ShareStep, StepOutcome};
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{ErrorCode, Offset, TimestampMs, TopicPartition};
 
-use super::{Call, Location, Queue, Slot, Stage};
+use super::{Call, Location, Queue, Stage, Tracked};
 use crate::context::{LogFacts, QueueContext};
 use crate::effect::Effect;
+use crate::request::{Acknowledgement, QueueError};
+use crate::requests::Granted;
 use crate::share_partition::{LockTerm, Part, SharePartition, Ticket};
 
 /// The size of the saves in a call from which further saves wait for the next call.
@@ -28,8 +30,11 @@ impl Queue {
         let now = context.now;
         if planted(Defect::RespondBeforeSave) {
             for at in self.partitions().collect::<Vec<_>>() {
-                let unsaved =
-                    self.slots.get_mut(&at).and_then(Slot::share).map(|it| it.skip_save(context));
+                let unsaved = self
+                    .tracked
+                    .get_mut(&at)
+                    .and_then(Tracked::share)
+                    .map(|it| it.skip_save(context));
                 if let Some((tickets, term)) = unsaved {
                     self.grant(at, tickets, term, context);
                 }
@@ -41,36 +46,40 @@ impl Queue {
             }
             return;
         }
-        let needs_call = |slot: &Slot| match &slot.stage {
+        let needs_call = |tracked: &Tracked| match &tracked.stage {
             Stage::Closed(reopens) => {
                 *reopens <= now
-                    && (slot.expects_fetch || slot.fetches.0 > 0 || !slot.deferred.is_empty())
+                    && (tracked.expects_fetch
+                        || tracked.fetches.waiting > 0
+                        || !tracked.deferred.is_empty())
             }
-            Stage::Open(share) => share.needs_call(slot.fetches.0 > 0, now),
+            Stage::Open(share) => share.needs_call(tracked.fetches.waiting > 0, now),
             Stage::Opening | Stage::Locating(..) => false,
         };
-        if !self.slots.values().any(needs_call) {
+        if !self.tracked.values().any(needs_call) {
             return;
         }
         // Share partitions that did not fit into the last call come first.
-        let mut slots: Vec<_> = self.slots.values_mut().collect();
-        slots.sort_by_key(|slot| slot.called);
+        let mut by_turn: Vec<_> = self.tracked.values_mut().collect();
+        by_turn.sort_by_key(|tracked| tracked.called);
         let (mut steps, mut shares, mut bytes) = (Vec::new(), Vec::new(), 0);
-        for slot in slots {
-            let is_wanted = slot.fetches.0 > 0;
-            let step = if matches!(slot.stage, Stage::Closed(_)) && needs_call(slot) {
-                (slot.stage, slot.expects_fetch) = (Stage::Opening, false);
-                Some(ShareStep::Open { leader_epoch: slot.id.leader_epoch })
+        for tracked in by_turn {
+            let is_wanted = tracked.fetches.waiting > 0;
+            let step = if matches!(tracked.stage, Stage::Closed(_)) && needs_call(tracked) {
+                (tracked.stage, tracked.expects_fetch) = (Stage::Opening, false);
+                let (leader_epoch, may_add_topic) =
+                    (tracked.id.leader_epoch, tracked.may_add_topic);
+                Some(ShareStep::Open { leader_epoch, may_add_topic })
             } else {
-                slot.share().and_then(|share| share.begin_step(is_wanted, context))
+                tracked.share().and_then(|share| share.begin_step(is_wanted, context))
             };
             let Some(step) = step else { continue };
             if let ShareStep::Save { save } = &step {
                 bytes += save.bytes();
             }
-            slot.called = now;
-            shares.push(slot.id);
-            steps.push((slot.id.at, step));
+            tracked.called = now;
+            shares.push(tracked.id);
+            steps.push((tracked.id.at, step));
             if bytes >= CALL_BYTES_MAX || steps.len() >= STEPS_MAX {
                 break;
             }
@@ -93,10 +102,10 @@ impl Queue {
             }
         };
         for (id, outcome) in call.shares.into_iter().zip(outcomes) {
-            let Some(slot) = self.slot_of(id) else { continue };
-            match (outcome, &mut slot.stage) {
+            let Some(tracked) = self.tracked_as(id) else { continue };
+            match (outcome, &mut tracked.stage) {
                 (StepOutcome::Opened { state }, Stage::Opening) => {
-                    slot.stage = Stage::Locating(state, Location::Unknown);
+                    tracked.stage = Stage::Locating(state, Location::Unknown);
                 }
                 (StepOutcome::Confirmed, Stage::Open(share)) => {
                     if let Some((tickets, term)) = share.confirm(is_full, context.now) {
@@ -106,9 +115,29 @@ impl Queue {
                 (StepOutcome::Refused, Stage::Opening) => {
                     self.close(id.at, context.now.plus(PAUSE));
                 }
+                (StepOutcome::ForeignTopic, _) => self.refuse_foreign_topic(id.at),
                 _ => self.close(id.at, context.now),
             }
         }
+    }
+
+    /// Fails the requests for a partition whose topic does not belong to the queue.
+    fn refuse_foreign_topic(&mut self, at: TopicPartition) {
+        let deferred =
+            self.tracked.get_mut(&at).map(|tracked| std::mem::take(&mut tracked.deferred));
+        for (id, index) in deferred.unwrap_or_default() {
+            if let Some(pending) = self.requests.complete_part(id)
+                && let Acknowledgement::Receipt(receipt, _) = &pending.acknowledgements[index].1
+            {
+                let lost = QueueError::LockLost { offset: receipt.offset };
+                pending.response.acknowledged[index] = Err(lost);
+            }
+        }
+        let message = format!(
+            "the topic does not belong to queue {:?}; `thalweg queue create` adds it",
+            self.group
+        );
+        self.untrack(at, &ApiError::new(ErrorCode::UnknownTopic, message));
     }
 
     /// Completes the parts of responses whose save is stored.
@@ -119,7 +148,8 @@ impl Queue {
         term: LockTerm,
         context: &QueueContext<'_>,
     ) {
-        let Some(share) = self.slots.get_mut(&at).and_then(Slot::share) else { return };
+        let Some(tracked) = self.tracked.get_mut(&at) else { return };
+        let Stage::Open(share) = &mut tracked.stage else { return };
         for Ticket { request, part } in tickets {
             let pending = self.requests.complete_part(request);
             match part {
@@ -135,8 +165,8 @@ impl Queue {
                     let granted =
                         share.grant_delivery(&delivery, pending.is_some(), term, context.now);
                     if let Some((pending, expires)) = pending.zip(granted) {
-                        pending.note_locks(expires);
-                        pending.response.partitions.push((at, Ok(delivery)));
+                        pending.granted.push(Granted { share: tracked.id, delivery, expires });
+                        self.requests.holding.insert(request);
                     }
                 }
             }
@@ -150,13 +180,13 @@ impl Queue {
             self.effects.push(Effect::Respond(id, Err(error.clone())));
         }
         self.tally = self.take_tally();
-        self.slots.clear();
+        self.tracked.clear();
     }
 
     /// Opens a share partition whose stored state has arrived, once its first offset is known.
     pub(super) fn locate(&mut self, at: TopicPartition, log: LogFacts, context: &QueueContext<'_>) {
-        let Some(slot) = self.slots.get_mut(&at) else { return };
-        let Stage::Locating(opened, location) = &mut slot.stage else { return };
+        let Some(tracked) = self.tracked.get_mut(&at) else { return };
+        let Stage::Locating(opened, location) = &mut tracked.stage else { return };
         let is_new = matches!(opened.basis, Basis::Commit { offset, .. } if offset < Offset::ZERO);
         let first = match (context.settings.offset_reset, *location) {
             (reset, _) if !is_new || reset == OffsetReset::Earliest => log.log_start,
@@ -168,14 +198,14 @@ impl Queue {
                 let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
                 *location = Location::Asked;
                 let time = context.wall.plus(-age_ms).max(TimestampMs::new(0));
-                return self.effects.push(Effect::Find(slot.id, time));
+                return self.effects.push(Effect::Find(tracked.id, time));
             }
         };
-        match SharePartition::open(slot.id, opened, first, log, self.random.u64(..), context) {
+        match SharePartition::open(tracked.id, opened, first, log, self.random.u64(..), context) {
             Ok(mut share) => {
                 share.update(log, context);
-                slot.stage = Stage::Open(Box::new(share));
-                for (id, index) in std::mem::take(&mut slot.deferred) {
+                tracked.stage = Stage::Open(Box::new(share));
+                for (id, index) in std::mem::take(&mut tracked.deferred) {
                     self.requests.complete_part(id);
                     self.acknowledge(id, index, context);
                 }
@@ -185,7 +215,7 @@ impl Queue {
                     "the saved state of queue {:?} cannot be read ({error}); reset the queue",
                     self.group
                 );
-                self.remove_slot(at, &ApiError::new(ErrorCode::Corrupt, message));
+                self.untrack(at, &ApiError::new(ErrorCode::Corrupt, message));
             }
         }
     }

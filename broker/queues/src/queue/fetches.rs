@@ -7,10 +7,10 @@ use thalweg_base::Monotonic;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::native::ApiError;
 
-use super::{Queue, Slot, Stage};
+use super::{Fetches, Queue, Stage, Tracked};
 use crate::context::QueueContext;
 use crate::delivery::Room;
-use crate::request::{Member, QueueError, RequestId};
+use crate::request::{QueueError, RequestId};
 use crate::requests::Pending;
 use crate::share_partition::Demand;
 
@@ -23,21 +23,23 @@ impl Queue {
         let Some(pending) = self.requests.get(id) else { return };
         let Some(fetch) = &pending.fetch else { return };
         let (acquires, member) = (usize::from(fetch.acquires), pending.member.clone());
-        let mut has_locks = false;
+        let (may_add_topics, mut has_locks, mut failed) = (fetch.may_add_topics, false, Vec::new());
         for at in fetch.partitions.clone() {
-            if let Err(error) = self.use_slot(at, context) {
-                self.requests
-                    .get_mut(id)
-                    .into_iter()
-                    .for_each(|it| it.fail_partition(at, error.clone()));
-            } else if let Some(slot) = self.slots.get_mut(&at) {
-                slot.fetches = (slot.fetches.0 + 1, slot.fetches.1 + acquires);
-                slot.expects_fetch = true;
-                has_locks |= slot
+            if let Err(error) = self.track(at, context) {
+                failed.push((at, error));
+            } else if let Some(tracked) = self.tracked.get_mut(&at) {
+                tracked.fetches.waiting += 1;
+                tracked.fetches.acquiring += acquires;
+                tracked.may_add_topic = may_add_topics;
+                tracked.expects_fetch = true;
+                has_locks |= tracked
                     .share()
                     .zip(member.as_ref())
                     .is_some_and(|(it, member)| it.has_locks_of(member));
             }
+        }
+        if let Some(pending) = self.requests.get_mut(id).filter(|_| !failed.is_empty()) {
+            pending.fail_partitions(failed);
         }
         self.requests.fetching.insert(id);
         if has_locks || self.requests.get(id).is_some_and(|pending| pending.is_brief) {
@@ -54,29 +56,25 @@ impl Queue {
         self.requests.impatient.remove(&id);
         let Some(fetch) = self.requests.get(id).and_then(|it| it.fetch.as_ref()) else { return };
         for at in &fetch.partitions {
-            if let Some(Slot { fetches, .. }) = self.slots.get_mut(at) {
-                *fetches = (fetches.0 - 1, fetches.1 - usize::from(fetch.acquires));
-            }
-        }
-    }
-
-    pub(super) fn end_fetches_of(&mut self, member: &Member) {
-        for id in self.requests.fetching.clone() {
-            if self.requests.get(id).is_some_and(|it| it.member.as_ref() == Some(member)) {
-                self.end_wait(id);
+            if let Some(Tracked { fetches, .. }) = self.tracked.get_mut(at) {
+                fetches.waiting -= 1;
+                fetches.acquiring -= usize::from(fetch.acquires);
             }
         }
     }
 
     /// Gives the fetches that wait for a partition its error.
     pub(super) fn fail_fetches(&mut self, at: TopicPartition, error: &ApiError) {
-        let Some(slot) = self.slots.get_mut(&at).filter(|slot| slot.fetches.0 > 0) else { return };
-        slot.fetches = (0, 0);
+        let Some(tracked) = self.tracked.get_mut(&at).filter(|tracked| tracked.fetches.waiting > 0)
+        else {
+            return;
+        };
+        tracked.fetches = Fetches::default();
         for id in self.requests.fetching.clone() {
             if let Some(pending) =
-                self.requests.get_mut(id).filter(|it| it.partitions().contains(&at))
+                self.requests.get_mut(id).filter(|it| it.partitions().binary_search(&at).is_ok())
             {
-                pending.fail_partition(at, QueueError::Log(error.clone()));
+                pending.fail_partitions(vec![(at, QueueError::Log(error.clone()))]);
                 self.requests.impatient.insert(id);
             }
         }
@@ -84,10 +82,11 @@ impl Queue {
 
     /// Serves the fetches that acquire, and then wakes those that only wait.
     pub(super) fn serve(&mut self, context: &QueueContext<'_>) {
-        let offers = |(at, slot): (&TopicPartition, &mut Slot)| {
-            (slot.fetches.0 > 0 && slot.share()?.may_offer(context.settings)).then_some(*at)
+        let offers = |(at, tracked): (&TopicPartition, &mut Tracked)| {
+            (tracked.fetches.waiting > 0 && tracked.share()?.may_offer(context.settings))
+                .then_some(*at)
         };
-        let mut offering: BTreeSet<_> = self.slots.iter_mut().filter_map(offers).collect();
+        let mut offering: BTreeSet<_> = self.tracked.iter_mut().filter_map(offers).collect();
         for acquires in [true, false] {
             let mut next = RequestId(0);
             while !offering.is_empty()
@@ -119,10 +118,10 @@ impl Queue {
         let (later, first) = fetch.partitions.split_at(self.random.usize(..fetch.partitions.len()));
         let mut room = Room::of(fetch);
         for at in first.iter().chain(later) {
-            let Some(slot) = self.slots.get_mut(at).filter(|_| offering.contains(at)) else {
+            let Some(tracked) = self.tracked.get_mut(at).filter(|_| offering.contains(at)) else {
                 continue;
             };
-            let Stage::Open(share) = &mut slot.stage else { continue };
+            let Stage::Open(share) = &mut tracked.stage else { continue };
             let had_all_room = room.is_empty();
             let is_served = if acquires {
                 share.acquire(id, member.as_ref(), &mut room, context)
@@ -131,7 +130,7 @@ impl Queue {
             };
             *parts += usize::from(is_served && acquires);
             response.is_ready |= is_served && !acquires;
-            slot.expects_fetch |= is_served;
+            tracked.expects_fetch |= is_served;
             if !is_served && had_all_room {
                 offering.remove(at);
             }
@@ -153,12 +152,12 @@ impl Queue {
         let first = self.random.usize(..partitions.len().max(1));
         partitions.rotate_left(first);
         for at in partitions {
-            let Some(slot) = self.slots.get_mut(&at) else { continue };
-            let Stage::Open(share) = &mut slot.stage else { continue };
-            let expects_fetch = std::mem::take(&mut slot.expects_fetch);
+            let Some(tracked) = self.tracked.get_mut(&at) else { continue };
+            let Stage::Open(share) = &mut tracked.stage else { continue };
+            let expects_fetch = std::mem::take(&mut tracked.expects_fetch);
             let demand = Demand {
-                scans: expects_fetch || slot.fetches.0 > 0,
-                loads: expects_fetch || slot.fetches.1 > 0,
+                scans: expects_fetch || tracked.fetches.waiting > 0,
+                loads: expects_fetch || tracked.fetches.acquiring > 0,
             };
             share.begin_work(demand, may_rescan, context, &mut self.effects);
             may_rescan &= !share.is_rescanning();
@@ -175,10 +174,11 @@ impl Queue {
         }
         for id in self.requests.impatient.clone() {
             let Some(pending) = self.requests.get(id) else { continue };
-            let is_busy = |at: &TopicPartition| match self.slots.get(at).map(|slot| &slot.stage) {
-                Some(Stage::Open(share)) => share.is_busy(context.now),
-                stage => stage.is_some(),
-            };
+            let is_busy =
+                |at: &TopicPartition| match self.tracked.get(at).map(|tracked| &tracked.stage) {
+                    Some(Stage::Open(share)) => share.is_busy(context.now),
+                    stage => stage.is_some(),
+                };
             let has_nothing = pending.is_brief && !pending.partitions().iter().any(is_busy);
             if has_nothing
                 || self.impatience(pending, context).is_some_and(|end| end <= context.now)
@@ -191,7 +191,7 @@ impl Queue {
     /// The end of a fetch, if records wait for the locks of its member.
     fn impatience(&self, pending: &Pending, context: &QueueContext<'_>) -> Option<Monotonic> {
         let member = pending.member.as_ref()?;
-        let waits = |at: &TopicPartition| match self.slots.get(at).map(|slot| &slot.stage) {
+        let waits = |at: &TopicPartition| match self.tracked.get(at).map(|tracked| &tracked.stage) {
             Some(Stage::Open(share)) => share.waits_for(member, context.settings),
             _ => false,
         };

@@ -38,8 +38,7 @@ impl SharePartition {
 
     /// Whether a fetch may find a record without a read.
     pub(crate) fn may_offer(&self, settings: &GroupSettings) -> bool {
-        self.lock_room(settings) > 0
-            && (self.first_available().is_some() || !self.ahead.0.is_empty())
+        self.lock_room(settings) > 0 && (self.first_available().is_some() || !self.ahead.is_empty())
     }
 
     /// Locks the lowest available records that fit into `room`. Stops at a record that must be read first. Returns whether a
@@ -79,7 +78,7 @@ impl SharePartition {
             self.backlog.entries.change(offset, |entry| {
                 (entry.attempts, entry.state) = (attempts, State::Locked(lock));
             });
-            self.promised.0 = self.promised.0.saturating_sub(1);
+            self.promised = self.promised.saturating_sub(1);
         }
         let Some(delivery) = builder.build() else { return false };
         self.unsaved.push(Ticket { request, part: Part::Acquired(delivery) });
@@ -88,16 +87,18 @@ impl SharePartition {
 
     /// Counts up to `records` available records for a worker that is woken. Returns false if all count for others already.
     pub(crate) fn promise(&mut self, records: usize, context: &QueueContext<'_>) -> bool {
-        let wanted = self.promised.0.saturating_add(records).min(self.lock_room(context.settings));
+        let wanted = self.promised.saturating_add(records).min(self.lock_room(context.settings));
         self.scan(wanted, context);
         let available =
             self.first_available().map_or(0, |_| self.backlog.entries.index().available.len());
         let promised = wanted.min(available);
-        if promised <= self.promised.0 {
+        if promised <= self.promised {
             return false;
         }
-        let until = if self.promised.0 == 0 { context.now.plus(PROMISE) } else { self.promised.1 };
-        self.promised = (promised, until);
+        if self.promised == 0 {
+            self.promise_end = context.now.plus(PROMISE);
+        }
+        self.promised = promised;
         true
     }
 
@@ -238,7 +239,9 @@ impl SharePartition {
             capped + capped * self.random.u32(..=100) / 1_000
         });
         let due = context.wall.plus(i64::try_from(delay.as_millis()).unwrap_or(i64::MAX));
-        let state = if due > context.wall { State::Delayed(due) } else { State::Available };
+        // A record that retention has deleted must not hold up its key.
+        let waits = due > context.wall && offset >= self.log.log_start;
+        let state = if waits { State::Delayed(due) } else { State::Available };
         self.backlog.entries.set_state(offset, state);
     }
 
@@ -323,13 +326,26 @@ impl SharePartition {
             is_granted &= self.start_lock(offset, attempt, expires);
         }
         if !is_granted {
-            for (offset, attempt) in delivery.attempts() {
-                if self.is_locked(offset, attempt) {
-                    self.give_back(offset);
-                }
-            }
+            self.take_back(delivery);
         }
         is_granted.then_some(expires)
+    }
+
+    /// Returns the records of a delivery that was never sent. Their attempts do not count.
+    pub(crate) fn take_back(&mut self, delivery: &Delivery) {
+        for (offset, attempt) in delivery.attempts() {
+            if self.is_locked(offset, attempt) {
+                self.give_back(offset);
+                self.backlog.entries.change(offset, |entry| entry.attempts -= 1);
+            }
+        }
+    }
+
+    /// Lets locks expire at their old time, because no worker learns of their renewal.
+    pub(super) fn cancel_renewal(&mut self, locks: &[(Offset, u16)]) {
+        for &(offset, attempt) in locks {
+            self.start_lock(offset, attempt, Monotonic::ZERO);
+        }
     }
 
     fn is_locked(&self, offset: Offset, attempt: u16) -> bool {

@@ -13,6 +13,7 @@ use crate::context::{ENTRIES_MIN, QueueContext};
 use crate::effect::{Effect, Read};
 use crate::entries::{Death, State};
 use crate::letter::{Letter, REMOVED, TOO_LARGE};
+use crate::read_ahead::ReadAhead;
 
 const READ_PAUSE: Duration = Duration::from_millis(100);
 const LETTERS_PAUSE: Duration = Duration::from_secs(1);
@@ -37,7 +38,7 @@ impl SharePartition {
         let entries_max =
             limits.entries_max.min(if self.is_shard_full { ENTRIES_MIN } else { usize::MAX });
         let is_ordered = context.settings.orders_by_key;
-        'batches: while let Some(batch) = self.ahead.0.front() {
+        'batches: while let Some(batch) = self.ahead.first() {
             let mut is_cached = false;
             for record in batch.records_from(self.backlog.end()) {
                 if self.backlog.entries.index().available.len() >= wanted {
@@ -53,10 +54,10 @@ impl SharePartition {
                     self.cache.insert(batch);
                 }
             }
-            self.ahead.0.pop_front();
+            self.ahead.remove_first();
         }
-        if self.ahead.0.is_empty() {
-            self.backlog.skip_to(self.ahead.1);
+        if self.ahead.is_empty() {
+            self.backlog.skip_to(self.ahead.end());
         }
         self.backlog.cut_lists(limits.waiting_max);
     }
@@ -80,28 +81,30 @@ impl SharePartition {
         effects: &mut Vec<Effect>,
     ) {
         let for_letter = self.send_letters(context, effects);
-        // A record that a fetch could not take for another reason must not be evicted and loaded again and again.
+        // Load a record only if a fetch can take it now. Otherwise it would be loaded and evicted in a loop.
         let for_fetch = self.first_available().filter(|offset| {
             demand.loads
                 && self.lock_room(context.settings) > 0
                 && self.cache.find(*offset).is_none()
         });
         self.cache.trim(self.backlog.start(), context.limits.cache_bytes_max);
+        let ahead_bytes_max = context.limits.cache_bytes_max.max(context.limits.read_bytes_max);
+        self.ahead.trim(ahead_bytes_max, demand.scans, context.now);
         if self.reading.is_some() || self.read_failure.is_some() {
             return;
         }
         let is_readable = |offset: &Offset| *offset < self.log.readable_end;
         let load = for_letter.filter(is_readable).or(for_fetch);
-        let scan = Some(self.backlog.end()).filter(|_| demand.scans && self.ahead.0.is_empty());
+        let scan = Some(self.backlog.end()).filter(|_| demand.scans && self.ahead.is_empty());
         let rescan = self.next_cursor().filter(|(_, from)| may_rescan && is_readable(from));
         let (purpose, from) = match (load, scan.filter(is_readable), rescan) {
             (Some(from), ..) => (Purpose::Load, from),
-            (_, Some(from), rescan) if rescan.is_none() || self.rescanned.1 => {
-                self.rescanned.1 = false;
+            (_, Some(from), rescan) if rescan.is_none() || self.last_turn == Purpose::Rescan => {
+                self.last_turn = Purpose::Scan;
                 (Purpose::Scan, from)
             }
             (.., Some((cursor, from))) => {
-                self.rescanned = (cursor, true);
+                (self.rescanned_cursor, self.last_turn) = (cursor, Purpose::Rescan);
                 (Purpose::Rescan, from)
             }
             _ => return,
@@ -115,7 +118,7 @@ impl SharePartition {
     /// The cursor whose turn it is, with its list end.
     fn next_cursor(&self) -> Option<(Offset, Offset)> {
         let cursors = &self.backlog.entries.index().cursors;
-        let cursor = *cursors.range(self.rescanned.0.next()..).next().or(cursors.first())?;
+        let cursor = *cursors.range(self.rescanned_cursor.next()..).next().or(cursors.first())?;
         let hash = self.backlog.entries.get(cursor)?.hash?;
         Some((cursor, self.backlog.keys().list_end(hash)?))
     }
@@ -132,7 +135,7 @@ impl SharePartition {
             Err(error) => return self.read_failure = Some((error, context.now.plus(READ_PAUSE))),
         };
         if purpose == Purpose::Scan {
-            self.ahead = (chunk.batches.into(), chunk.range.end);
+            self.ahead = ReadAhead::new(chunk, context.now);
             // Passes a chunk without records.
             return self.scan(0, context);
         }
@@ -166,7 +169,7 @@ impl SharePartition {
         for offset in dead {
             let Some(entry) = self.backlog.entries.get(offset) else { continue };
             let State::Dead(death) = &entry.state else { continue };
-            if death.save > self.confirmed.0 || bytes >= LETTERS_BYTES_MAX {
+            if death.save > self.confirmed_saves || bytes >= LETTERS_BYTES_MAX {
                 continue;
             }
             let Some(letter) = self.letter(offset, entry.attempts, &death.clone(), context) else {
@@ -209,10 +212,12 @@ impl SharePartition {
             }
             Some((batch, index)) => {
                 let mut record = Vec::new();
-                batch.write(&[index], &mut record);
+                batch.write_uncompressed(&[index], &mut record);
                 letter.record = Some(record.into());
             }
-            None if death.is_removed => letter.message.push_str(REMOVED),
+            None if death.is_removed || offset < self.log.log_start => {
+                letter.message.push_str(REMOVED);
+            }
             None => return None,
         }
         Some(letter)

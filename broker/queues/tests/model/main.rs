@@ -15,6 +15,7 @@
 
 mod judge;
 mod log;
+mod scripts;
 mod shard;
 mod world;
 

@@ -270,6 +270,7 @@ impl World {
                 bytes_max: 1 << 20,
                 wait,
                 acquires: true,
+                may_add_topics: false,
             }),
         );
     }

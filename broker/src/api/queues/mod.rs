@@ -1,5 +1,6 @@
 //! Requests about queues. Their members, lists and descriptions are those of `groups`, and their settings those of `configs`.
 
+mod copies;
 mod offsets;
 mod receive;
 

@@ -2,10 +2,12 @@
 
 use thalweg_protocol::ErrorCode;
 
+use super::copies::check_start;
 use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::groups::{EachPartition, ask, audit_offsets, done, refused};
 use crate::api::{
-    Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, begin_checked,
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, begin_checked,
 };
 use crate::coordinator::{
     Answer, Commit, DeleteOffsets, GroupError, GroupKind, QueueStart, Request,
@@ -34,15 +36,24 @@ impl Call for StartQueue {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        Started::pending(async move {
+            check_start(&services, &context, &self.0, self.1).await?;
+            self.carry_out(&services, &context).response().await
+        })
+    }
+}
+
+impl StartQueue {
+    fn carry_out(self, services: &Services, context: &Context) -> Started<EachPartition<()>> {
         let Self(commit, start) = self;
-        let begin = |commit| ask(&services, Request::StartQueue(commit, start), &context, done);
+        let begin = |commit| ask(services, Request::StartQueue(commit, start), context, done);
         if !context.rights.audits_changes() {
             return begin(commit);
         }
         let group = commit.group.clone();
         if start != QueueStart::Create {
             let offsets = commit.items.iter().map(|item| (item.partition, item.offset)).collect();
-            return audit_offsets(&services, &context, Operation::Read, group, offsets, || {
+            return audit_offsets(services, context, Operation::Read, group, offsets, || {
                 begin(commit)
             });
         }
@@ -51,7 +62,7 @@ impl Call for StartQueue {
             Resource::Group(&group),
             "make the group a queue".to_owned(),
         );
-        let (mut audited, started) = (AuditedChanges::frequent(&context, intent), begin(commit));
+        let (mut audited, started) = (AuditedChanges::frequent(context, intent), begin(commit));
         Started::pending(async move {
             let results = audited.check(started.response().await)?;
             let is_made = results.is_empty() || results.iter().any(|(_, result)| result.is_ok());

@@ -6,6 +6,7 @@ use std::time::Duration;
 use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_queues::{Delivery, QueueError, Request, Response};
 
+use super::copies::forbidden_copies;
 use crate::api::groups::EachPartition;
 use crate::api::{
     Call, Checked, Context, Failure, Guard, Hint, Operation, Resource, Services, Started, Verdict,
@@ -14,6 +15,9 @@ use crate::api::{
 
 /// The time for saves after the wait for records. A client learns in time that its acknowledgements are unconfirmed.
 const SAVE_MAX: Duration = Duration::from_secs(10);
+
+/// A response with so few bytes of records needs no share of the memory for responses.
+const BYTES_MIN: usize = 32 * 1024;
 
 #[derive(Debug)]
 pub(crate) struct Receive {
@@ -73,6 +77,9 @@ impl Call for Receive {
             return Started::Ready(Err(error.into()));
         }
         limit(&mut request, &services, &context);
+        if let Some(fetch) = request.fetch.as_mut().filter(|fetch| fetch.may_add_topics) {
+            fetch.may_add_topics = forbidden_copies(&services, &context, &group).is_none();
+        }
         let acknowledged: Vec<_> = request.acknowledgements.iter().map(|(at, _)| *at).collect();
         let begun = match services.queues.begin(&group, request) {
             Ok(begun) => begun,
@@ -99,6 +106,8 @@ fn limit(request: &mut Request, services: &Services, context: &Context) {
     let bytes_max =
         usize::try_from(services.config.limits.fetch_bytes_max.bytes()).unwrap_or(usize::MAX);
     let bytes_max = bytes_max.min(context.fetch_allowance.unwrap_or(usize::MAX));
+    // A response that does not fit is dropped, and its records lose an attempt. Other responses need room meanwhile.
+    let bytes_max = bytes_max.min((context.response_room / 8).max(BYTES_MIN));
     request.fetch.take_if(|fetch| fetch.records_max == 0 || bytes_max == 0);
     let mut wait = Duration::ZERO;
     if let Some(fetch) = &mut request.fetch {

@@ -19,6 +19,9 @@ const SESSIONS_MAX: usize = 10_000;
 /// The most partitions in all sessions together.
 const PARTITIONS_MAX: usize = 2_000_000;
 
+/// The most partitions in the sessions that one connection has opened.
+const HOLDER_PARTITIONS_MAX: usize = 100_000;
+
 /// The group and the member.
 pub(super) type SessionKey = (String, Member);
 
@@ -32,6 +35,8 @@ pub(crate) struct ShareSessions {
 struct Table {
     sessions: HashMap<SessionKey, Session>,
     partitions: usize,
+    /// The number of partitions by the holder of their session.
+    held: HashMap<u64, usize>,
 }
 
 #[derive(Debug)]
@@ -72,7 +77,10 @@ impl SessionHolder {
             }
         }
         let old = table.sessions.remove(&key);
-        table.partitions -= old.as_ref().map_or(0, |session| session.partitions.len());
+        if let Some(old) = &old {
+            table.partitions -= old.partitions.len();
+            table.held.entry(old.holder).and_modify(|held| *held -= old.partitions.len());
+        }
         if epoch == CLOSES {
             return Ok(Vec::new());
         }
@@ -85,13 +93,16 @@ impl SessionHolder {
         for at in forgotten {
             session.partitions.remove(at);
         }
+        let held = table.held.get(&session.holder).unwrap_or(&0) + session.partitions.len();
         if table.sessions.len() >= SESSIONS_MAX
+            || held > HOLDER_PARTITIONS_MAX
             || table.partitions + session.partitions.len() > PARTITIONS_MAX
         {
             return Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED);
         }
         let partitions: Vec<_> = session.partitions.iter().copied().collect();
         table.partitions += partitions.len();
+        table.held.insert(session.holder, held);
         table.sessions.insert(key, session);
         Ok(partitions)
     }
@@ -103,14 +114,15 @@ impl SessionHolder {
         }
         let mut table = self.all.table.locked();
         let ended: Vec<_> = table.sessions.extract_if(|_, it| it.holder == self.number).collect();
-        table.partitions -=
-            ended.iter().map(|(_, session)| session.partitions.len()).sum::<usize>();
+        table.partitions -= table.held.remove(&self.number).unwrap_or(0);
         ended.into_iter().map(|(key, _)| key).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use thalweg_protocol::{PartitionIndex, TopicId};
+
     use super::*;
 
     fn key(number: usize) -> SessionKey {
@@ -127,6 +139,18 @@ mod tests {
         assert_eq!(advance(SESSIONS_MAX, OPENS), Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED));
         assert_eq!([advance(0, 1), advance(1, OPENS), advance(2, CLOSES)], [Ok(()); 3]);
         assert_eq!(advance(SESSIONS_MAX, OPENS), Ok(()));
+    }
+
+    #[test]
+    fn one_connection_cannot_fill_the_table() {
+        let all = Arc::default();
+        let (first, second) = (SessionHolder::new(Arc::clone(&all)), SessionHolder::new(all));
+        let at = |index| TopicPartition::new(TopicId::NONE, PartitionIndex::new(index));
+        let many: Vec<_> = (0..).take(HOLDER_PARTITIONS_MAX).map(at).collect();
+        first.advance(key(0), OPENS, &many, &[]).unwrap();
+        let refused = first.advance(key(1), OPENS, &many[..1], &[]);
+        assert_eq!(refused, Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED));
+        second.advance(key(1), OPENS, &many[..1], &[]).unwrap();
     }
 
     #[test]

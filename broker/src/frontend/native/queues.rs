@@ -25,6 +25,8 @@ impl Translate for native::ReceiveRequest {
             bytes_max: size(self.bytes_max),
             wait: Duration::from_millis(self.wait_ms_max.into()),
             acquires: self.wait_ms_max == 0,
+            // Clients cache the topics of a queue, and would bring back a topic that was removed.
+            may_add_topics: false,
         };
         let request = Request {
             member: None,

@@ -40,6 +40,10 @@ impl ByteBudget {
         self.taken.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn free(&self) -> usize {
+        self.bytes_max.saturating_sub(self.taken())
+    }
+
     pub(crate) fn has_room(&self) -> bool {
         self.taken() < self.bytes_max
     }

@@ -60,6 +60,7 @@ impl Connection {
                     is_confidential: self.is_confidential,
                     early_end: self.early_end.clone(),
                     fetch_allowance: self.throttling.fetch_allowance(kind),
+                    response_room: self.limits.memory.responses.free(),
                     append_queue: self.append_queue.clone(),
                     silence: self.arrived.since(self.responded),
                     is_pipelined: self.frames.buffered_bytes() > 0,

@@ -102,6 +102,25 @@ async fn dead_letters_need_rights_and_are_audited() {
 }
 
 #[tokio::test]
+async fn topic_joins_a_copying_queue_only_by_a_writer_of_the_copies() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    let topic = setup.topic("orders").await;
+    let (group, topics) = ("workers".to_owned(), commit("workers", topic, 0).topics);
+    let changes = vec![
+        setting("errors.deadletterqueue.topic.name", Some("dead")),
+        setting("errors.deadletterqueue.copy.record.enable", Some("true")),
+    ];
+    let request = native::GroupSettingsRequest { group: group.clone(), changes };
+    setup.admin.native(&request).await.unwrap();
+    let request = native::StartQueueRequest { group, is_reset: false, topics };
+    for (writable, expected) in [("own", Some(ErrorCode::NotAuthorized)), ("dead", None)] {
+        let (group, topic) = (allow(Read, Group, "workers"), allow(Read, Topic, "orders"));
+        setup.set_acls([group, topic, allow(Write, Topic, writable)]).await;
+        assert_eq!(setup.native.native(&request).await.err().map(|it| it.code), expected);
+    }
+}
+
+#[tokio::test]
 async fn resets_and_aborts_are_changes() {
     let mut setup = Setup::start(AccessMode::Enforce).await;
     let topic = setup.topic("orders").await;

@@ -149,6 +149,7 @@ impl QueueScript {
             bytes_max: 1 << 20,
             wait: WHILE / 2,
             acquires: true,
+            may_add_topics: false,
         };
         let response = self.ask(None, Some(fetch)).expect("the fetch has no response");
         let now = self.world.now;

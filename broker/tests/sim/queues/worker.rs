@@ -149,6 +149,7 @@ impl Worker {
             bytes_max: rng.choice([1, 1 << 20, 1 << 20]).unwrap(),
             wait,
             acquires: member.is_some() || wait.is_zero() || rng.bool(),
+            may_add_topics: false,
         });
         Request { member, acknowledgements, fetch, closes, timeout: wait + SAVE_MAX }
     }
@@ -229,7 +230,7 @@ impl Worker {
                 Ok(()) => self.journal.attempt(work.job).end(Outcome::Ok(now)),
                 Err(QueueError::LockLost { .. }) if work.is_repeated => {}
                 Err(QueueError::LockLost { .. }) => {
-                    self.journal.attempt(work.job).end(Outcome::Failed)
+                    self.journal.attempt(work.job).end(Outcome::Failed);
                 }
                 Err(QueueError::Unconfirmed | QueueError::Log(_)) => {
                     leaders.forget(work.job.at);

@@ -1,6 +1,6 @@
 //! The heartbeats of share consumers, and the description of their groups.
 
-use thalweg_protocol::ErrorCode;
+use thalweg_groups::GroupError;
 use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::consumer_group_describe::{Assignment, TopicPartitions};
 use thalweg_protocol::kafka::share_group_describe::{
@@ -88,8 +88,7 @@ impl Translate for ShareGroupDescribeRequest {
 
 pub(super) fn only_queue(group: DescribedGroup) -> Result<DescribedGroup, Failure> {
     if group.kind != GroupKind::Share {
-        let message = format!("group {:?} is not a share group", group.group);
-        return Err(Failure::new(ErrorCode::GroupKind, message));
+        return Err(GroupError::NotQueue { group: group.group }.into());
     }
     Ok(group)
 }

@@ -1,6 +1,6 @@
 //! `ShareFetch` and `ShareAcknowledge`. Both continue the member's session, and become one call that acknowledges and acquires.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use thalweg_protocol::kafka::share_acknowledge::{
@@ -56,6 +56,7 @@ impl Translate for ShareFetchRequest {
             bytes_max: size(self.max_bytes),
             wait: Duration::from_millis(u64::try_from(self.max_wait_ms).unwrap_or(0)),
             acquires: true,
+            may_add_topics: true,
         };
         let asked = Asked {
             group: self.group_id,
@@ -175,6 +176,10 @@ impl Asked {
                     Err(failure) => entries.fail_acknowledgement(at, failure),
                 }
             }
+        }
+        let mut distinct = BTreeSet::new();
+        if !acknowledgements.iter().all(|(at, _)| distinct.insert(*at)) {
+            return Err(invalid("a request may acknowledge each partition only once"));
         }
         if self.epoch == OPENS && self.fetch.is_none() {
             return Err((
