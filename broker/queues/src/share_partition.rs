@@ -33,7 +33,6 @@ use crate::tally::Tally;
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "they change independently")]
 pub(crate) struct SharePartition {
     id: ShareId,
     log: LogFacts,
