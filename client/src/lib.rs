@@ -107,7 +107,7 @@ pub use thalweg_protocol::native::{
     RemoveBrokerResponse as BrokerRemoval, ReplicaMove, ReplicatedPartition, ReplicatedTopic,
     ReplicationFactor, SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId,
     StrayReplica, TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,
-    Verdict, VotersResponse as Voters,
+    VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DELIVER_AT_HEADER, DirectoryId, ErrorCode, GroupEpoch,
@@ -139,7 +139,7 @@ pub use error::{
 pub use producer::{Delivered, Producer, ProducerBuilder, ProducerStats, Receipt, Receipts};
 pub use queue::{
     Acknowledgement, Confirmation, Delivery, InvalidReceipt, Job, LockReceipt, Queue,
-    QueueMembership, Worker, WorkerBuilder,
+    QueueMembership, Verdict, Worker, WorkerBuilder,
 };
 pub use record::{Partition, Record};
 pub use router::Waiting;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use thalweg_protocol::batch::{BatchError, BatchReader, Record};
-use thalweg_protocol::native::{self, ReceivedPartition, Verdict};
+use thalweg_protocol::native::{self, ReceivedPartition};
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 
 use crate::consumer::ConsumedRecord;
@@ -70,6 +70,35 @@ pub struct LockReceipt {
 #[non_exhaustive]
 pub struct InvalidReceipt;
 
+/// The decision of a worker about a record that it has locked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// The record is finished.
+    Accept,
+    /// The attempt has failed. The record is delivered again after the back-off, unless this was
+    /// its last attempt.
+    Release,
+    /// The record cannot succeed, and becomes a dead letter.
+    Reject,
+    /// The worker needs more time: the lock begins again.
+    Renew,
+    /// The worker has not begun. The record is available at once, even after its last attempt.
+    Return,
+}
+
+impl Verdict {
+    const fn on_the_wire(self) -> native::Verdict {
+        match self {
+            Self::Accept => native::Verdict::Accept,
+            Self::Release => native::Verdict::Release,
+            Self::Reject => native::Verdict::Reject,
+            Self::Renew => native::Verdict::Renew,
+            Self::Return => native::Verdict::Return,
+        }
+    }
+}
+
 /// The verdict on one delivery.
 #[derive(Clone, Debug)]
 #[must_use = "`Queue::acknowledge` sends the acknowledgement"]
@@ -90,7 +119,7 @@ impl Acknowledgement {
             offset,
             attempt,
             leader_epoch,
-            verdict,
+            verdict: verdict.on_the_wire(),
             delay_ms,
             reason,
         };

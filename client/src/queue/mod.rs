@@ -7,6 +7,6 @@ mod handle;
 mod held;
 mod worker;
 
-pub use delivery::{Acknowledgement, Delivery, InvalidReceipt, LockReceipt};
+pub use delivery::{Acknowledgement, Delivery, InvalidReceipt, LockReceipt, Verdict};
 pub use handle::{Queue, QueueMembership};
 pub use worker::{Confirmation, Job, Worker, WorkerBuilder};

@@ -5,7 +5,6 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use thalweg_protocol::native::Verdict;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -13,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::locks::LockId;
 use crate::consumer::ConsumedRecord;
 use crate::error::{AdminError, CallError};
-use crate::queue::delivery::{Acknowledgement, Delivery, LockReceipt};
+use crate::queue::delivery::{Acknowledgement, Delivery, LockReceipt, Verdict};
 
 /// A record that is locked for this worker. Dropping a job releases it, so a panic counts as a failed attempt.
 #[derive(Debug)]

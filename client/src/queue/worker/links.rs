@@ -182,13 +182,12 @@ impl Link {
 #[cfg(test)]
 mod tests {
     use thalweg_protocol::LeaderEpoch;
-    use thalweg_protocol::native::Verdict;
     use tokio::sync::oneshot;
 
     use super::super::locks::LockId;
     use super::*;
     use crate::clock::now;
-    use crate::queue::delivery::{Acknowledgement, LockReceipt};
+    use crate::queue::delivery::{Acknowledgement, LockReceipt, Verdict};
     use crate::router::LedPartition;
 
     fn three_leaders() -> Links {

@@ -12,12 +12,11 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::native::Verdict;
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::Instant;
 use crate::error::AdminError;
-use crate::queue::delivery::{Acknowledgement, LockReceipt};
+use crate::queue::delivery::{Acknowledgement, LockReceipt, Verdict};
 
 /// The shortest time between two checks, each of which visits all locks.
 const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(20);
