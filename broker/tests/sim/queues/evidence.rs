@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use thalweg_client::Verdict;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::control::Marker;
-use thalweg_protocol::native::Verdict;
 use thalweg_test::history::{DeadLetter, Outcome, QueueHistory, QueuedRecord, RecordState};
 
 use super::journal::{Delivered, id_of, position, time_of};

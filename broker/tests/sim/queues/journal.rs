@@ -3,8 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
+use thalweg_client::Verdict;
 use thalweg_protocol::batch::BatchReader;
-use thalweg_protocol::{DELIVER_AT_HEADER, Offset, TopicPartition};
+use thalweg_protocol::{DELIVER_AT_HEADER, Offset, TopicPartition, native};
 use thalweg_queues::{Delivery, Receipt, Response};
 use thalweg_test::history::{self, Attempt, RecordAt, RecordId};
 
@@ -103,5 +104,17 @@ fn decode(Delivery { records, acquired }: &Delivery) -> Vec<(Record, Receipt, Du
 impl fmt::Debug for Journal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} deliveries", self.delivered.len())
+    }
+}
+
+/// The verdict in the form in which a history records it.
+pub(super) fn recorded(verdict: native::Verdict) -> Verdict {
+    match verdict {
+        native::Verdict::Accept => Verdict::Accept,
+        native::Verdict::Release => Verdict::Release,
+        native::Verdict::Reject => Verdict::Reject,
+        native::Verdict::Renew => Verdict::Renew,
+        native::Verdict::Return => Verdict::Return,
+        _ => panic!("a history has no verdict for {verdict:?}"),
     }
 }

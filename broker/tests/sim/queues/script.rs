@@ -10,7 +10,7 @@ use thalweg_protocol::native::Verdict;
 use thalweg_queues::{Acknowledgement, Fetch, Limits, Request, Response};
 use thalweg_test::history::Outcome;
 
-use super::journal::{Job, Journal};
+use super::journal::{Job, Journal, recorded};
 use super::plan::QueuePlan;
 use crate::client::Role;
 use crate::machine::broker_of;
@@ -164,7 +164,7 @@ impl QueueScript {
         if verdict != Verdict::Renew {
             let outcome = if is_confirmed { Outcome::Ok(self.world.now) } else { Outcome::Unknown };
             let attempt = self.journal().attempt(job);
-            attempt.send(verdict, Duration::ZERO, sent);
+            attempt.send(recorded(verdict), Duration::ZERO, sent);
             attempt.end(outcome);
         }
         is_confirmed

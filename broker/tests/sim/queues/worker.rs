@@ -14,7 +14,7 @@ use thalweg_queues::{
 };
 use thalweg_test::history::Outcome;
 
-use super::journal::{Job, Journal};
+use super::journal::{Job, Journal, recorded};
 use super::plan::Layout;
 use crate::client::{AddressedRequest, Leaders};
 use crate::messages::{ClientRequest, ClientResponse};
@@ -175,7 +175,7 @@ impl Worker {
         };
         // A wall clock has whole milliseconds.
         let certain = delay.unwrap_or_default().saturating_sub(Duration::from_millis(1));
-        attempt.send(verdict, certain, now);
+        attempt.send(recorded(verdict), certain, now);
         Some(Decision { verdict, delay, reason: String::new() })
     }
 
