@@ -35,6 +35,9 @@ const MANY: usize = 5_000;
 /// waiter and an entry in the group commit.
 const PRODUCE_MAX: usize = 24;
 
+/// The copy of a small write, from which the readers of the log's tail are served.
+const RECENT_COPY: usize = 1;
+
 /// The lists of one round of the journal: logs, tails, results, and the logs to sync in place. Here each request has a round
 /// of its own.
 const JOURNAL_ROUND_MAX: usize = 4;
@@ -100,7 +103,8 @@ fn record_count_does_not_change_memory_use() {
             let told = format!(
                 "{protocol}, {name}: produce and fetch, {FEW} records {few:?}, {MANY} {many:?}"
             );
-            let produce_max = PRODUCE_MAX + if acks_all { JOURNAL_ROUND_MAX } else { 0 };
+            let journal_round = if acks_all { JOURNAL_ROUND_MAX } else { 0 };
+            let produce_max = PRODUCE_MAX + RECENT_COPY + journal_round;
             assert!(few[0] <= produce_max + more && few[1] <= FETCH_MAX + more, "{told}");
             assert!(many.iter().zip(few).all(|(many, few)| *many <= few + BESIDES_MAX), "{told}");
         }
