@@ -164,7 +164,7 @@ fn follower_that_shares_only_deleted_records_copies_all() {
     follower.fetch(&former);
     former.partition.delete_below(None).unwrap();
     follower.fetch(&former);
-    assert_eq!(follower.partition.reader().log_start(), Offset::new(6), "vacuous");
+    assert_eq!(follower.partition.reader().local_start(), Offset::new(6), "vacuous");
     // An unclean election has lost all records but the first.
     let leader = Node::new(1, Durability::Replicated);
     leader.lead(1, &[1]);
@@ -173,7 +173,7 @@ fn follower_that_shares_only_deleted_records_copies_all() {
     follower.follow(&leader, 2);
     follower.fetch(&leader);
     follower.fetch(&leader);
-    assert_eq!((follower.partition.reader().log_start(), follower.log_end()), (Offset::ZERO, 1));
+    assert_eq!((follower.partition.reader().local_start(), follower.log_end()), (Offset::ZERO, 1));
     follower.lead(3, &[2]);
     follower.append(1).expect("it knows the producer");
 }
@@ -196,7 +196,7 @@ fn failed_checkpoint_leaves_the_high_watermark_in_the_log() {
             partition.truncate_to(epoch, EpochEnd { epoch, end: Offset::ZERO }, NOW)
         };
         dropped.expect_err("vacuous");
-        assert_eq!((partition.reader().log_start().get(), follower.high_watermark()), (6, 6));
+        assert_eq!((partition.reader().local_start().get(), follower.high_watermark()), (6, 6));
     }
 }
 
@@ -341,7 +341,7 @@ fn deletion_ends_when_in_sync_replicas_have_deleted() {
     let deleted = || leader.partition.deleted_in_sync(log_start).now_or_never();
     assert!(deleted().is_none(), "the follower may bring it back");
     follower.fetch(&leader);
-    assert_eq!(follower.partition.reader().log_start(), log_start);
+    assert_eq!(follower.partition.reader().local_start(), log_start);
     assert!(deleted().is_none(), "the leader has not heard of it");
     let noted = follower.partition.dir().log_start(follower.partition.at());
     assert_eq!(noted, Some(log_start), "a restart of the follower brings it back");
@@ -364,7 +364,7 @@ fn high_watermark_is_never_below_the_log_start() {
     let (partition, epoch) = (Arc::clone(&follower.partition), LeaderEpoch::new(1));
     let deleted = delete_as_leaders(&[Deletion { partition, epoch, log_start }]).remove(0);
     assert!(matches!(deleted, Err(PartitionError::Offline { .. })), "vacuous: {deleted:?}");
-    assert_eq!(follower.partition.reader().log_start(), log_start);
+    assert_eq!(follower.partition.reader().local_start(), log_start);
     assert_eq!(follower.high_watermark(), 1);
 }
 
@@ -461,7 +461,7 @@ fn follower_below_log_start_starts_over_if_not_electable() {
     assert_eq!(follower.fetch(&leader), HistoryCheck::StartOver { at: log_start });
     drop(leader.append(2).unwrap());
     assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
-    assert_eq!((follower.partition.reader().log_start(), follower.log_end()), (log_start, 3));
+    assert_eq!((follower.partition.reader().local_start(), follower.log_end()), (log_start, 3));
 }
 
 /// The former leader's uncommitted records lay below the new log start, where no histories are compared. It kept the state

@@ -294,7 +294,7 @@ fn count_queue(
 
 /// The position of a group in a local replica. May wait for the disk.
 fn position_in(partition: &Partition, committed: Offset) -> GroupPosition {
-    let (log_start, high_watermark) = (partition.reader().log_start(), partition.high_watermark());
+    let (log_start, high_watermark) = (partition.log_start(), partition.high_watermark());
     let last_stable = partition.reader().last_stable_offset(high_watermark);
     // Deleted records do not count. Without a committed offset, all others do.
     let next = committed.max(log_start);

@@ -296,7 +296,7 @@ impl Assignment {
         let partition = Partition::new(Parts {
             at: wanted.at,
             topic: topic.clone(),
-            high_watermark: noted.unwrap_or_else(|| log.log_start()),
+            high_watermark: noted.unwrap_or_else(|| log.local_start()),
             log,
             replica: Replica::new(me, settings.durability).with_lag_max(lag_max),
             settings,

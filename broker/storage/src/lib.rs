@@ -8,6 +8,9 @@
 //!     segment 40           | segment 47        | segment 53, the active one
 //! ```
 //!
+//! The log start of this package is the *local start* ([`LogReader::local_start`]), the first offset on the disk. The log
+//! start that clients see is lower if older records are in a store.
+//!
 //! Owns the files of partitions ([`Log`], the only writer, and [`LogReader`], the view for all others), the log
 //! directories that contain them ([`LogDir`]), the decision when to sync ([`GroupCommit`]), and the file system as
 //! traits ([`fs`]), so that tests run the real log on a simulated disk that loses power.

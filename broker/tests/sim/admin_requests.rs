@@ -46,7 +46,7 @@ impl World {
             // Only a leader accepts the request. On a full disk it may delete the records and then fail to store the new log
             // start.
             let taken = partition.delete_below(Some(before));
-            self.invariants.deleted(partition.at(), partition.reader().log_start());
+            self.invariants.deleted(partition.at(), partition.reader().local_start());
             deleted |= taken.is_ok_and(|log_start| log_start > Offset::ZERO);
         }
         deleted

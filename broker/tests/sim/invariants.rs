@@ -196,7 +196,7 @@ impl Invariants {
         if observed.start != address.start {
             observed.restart(address.start);
         }
-        let (log_start, log_end) = (partition.reader().log_start(), partition.reader().log_end());
+        let (log_start, log_end) = (partition.reader().local_start(), partition.reader().log_end());
         let high_watermark = partition.high_watermark();
         ensure(log_start <= high_watermark && high_watermark <= log_end, || {
             format!("the high watermark {high_watermark} is outside the log {log_start}..{log_end}")

@@ -57,7 +57,7 @@ impl ObservedLog {
         if !self.damage.is_empty() && self.damage != reader.bad_ranges() {
             self.reread();
         }
-        let log_start = usize::try_from(reader.log_start().get()).unwrap();
+        let log_start = usize::try_from(reader.local_start().get()).unwrap();
         let log_end = usize::try_from(reader.log_end().get()).unwrap();
         if log_start < self.log_start {
             // The log was truncated below its earlier log start.

@@ -28,7 +28,7 @@ impl World {
         let Some((path, bytes)) = self.rng.choice(segments(&machine.disk, at)) else {
             return false;
         };
-        let committed = partition.reader().log_start().get()..partition.high_watermark().get();
+        let committed = partition.reader().local_start().get()..partition.high_watermark().get();
         let mut batches = batches(&bytes);
         batches.retain(|(offset, batch)| committed.contains(offset) && batch.len() > HEADER_BYTES);
         let Some((offset, batch)) = self.rng.choice(batches) else { return false };

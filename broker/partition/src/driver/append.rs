@@ -259,7 +259,7 @@ impl Partition {
         Accepted {
             base_offset: appended.map(|appended| appended.base_offset),
             log_append_time: log_append_time.unwrap_or(TimestampMs::NONE),
-            log_start: self.reader.log_start(),
+            log_start: self.log_start(),
             commit,
         }
     }

@@ -70,7 +70,7 @@ pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, 
     let answer = |(deletion, done): (&Deletion, Result<(), PartitionError>)| {
         done?;
         let Deletion { partition, epoch, .. } = deletion;
-        let log_start = partition.reader().log_start();
+        let log_start = partition.reader().local_start();
         partition.step(&Input::Deleted { epoch: *epoch, log_start }, |_| {})?;
         Ok(partition.position())
     };
@@ -86,7 +86,7 @@ impl Deletion {
         let removed = log.delete_below((*log_start).min(log.log_end()));
         // Read the log start even after an error, which may have occurred after the deletion: the leader deletes only
         // committed records.
-        let log_start = partition.reader().log_start();
+        let log_start = partition.reader().local_start();
         partition.step(&Input::LogStartRaised { log_start }, |_| {})?;
         let removed = removed.map_err(|error| partition.log_failed(error))?;
         drop(guard);
@@ -108,7 +108,7 @@ impl Partition {
         let log = self.open(&mut guard)?;
         log.sample_append_time(now);
         let log_start = log.retention_start(now, self.high_watermark());
-        if log_start == log.log_start() {
+        if log_start == log.local_start() {
             return Ok(());
         }
         if self.leads_in(LeaderEpoch::FIRST) {

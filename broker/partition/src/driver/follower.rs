@@ -119,16 +119,16 @@ impl Partition {
     /// - The replica has deleted all records that it shares with the leader, so it may no longer know their producers.
     pub(crate) fn truncation(&self, leaders: EpochEnd) -> Result<Offset, PartitionError> {
         if self.reader.removed_tombstones_end() > self.reader.log_end() {
-            return Ok(self.reader.log_start());
+            return Ok(self.reader.local_start());
         }
         let own = self.reader.epoch_end(leaders.epoch);
         let replica = self.replica.lock().map_err(|_| self.poisoned())?;
         let follower = replica.follower();
         if self.is_compacted() && follower.is_some_and(FollowerState::may_follow_loss) {
-            return Ok(self.reader.log_start());
+            return Ok(self.reader.local_start());
         }
         let to = follower.map_or(leaders.end, |follower| follower.truncation(leaders, own));
-        Ok(if to < self.reader.log_start() { Offset::ZERO } else { to })
+        Ok(if to < self.reader.local_start() { Offset::ZERO } else { to })
     }
 
     /// Drops all records and continues at `at`, the leader's log start. `state` is the leader's state for the records below.
@@ -159,7 +159,7 @@ impl Partition {
     pub fn overruled(self: &Arc<Self>, epoch: LeaderEpoch) -> Option<Divergence> {
         let replica = self.replica.lock().ok()?;
         let follower = replica.follower().filter(|it| it.following().unclean_epoch == epoch)?;
-        let leaders = EpochEnd { epoch: follower.log().last_epoch, end: self.reader.log_start() };
+        let leaders = EpochEnd { epoch: follower.log().last_epoch, end: self.reader.local_start() };
         let divergence = Divergence { partition: Arc::clone(self), epoch, leaders };
         (follower.may_follow_loss() && self.is_joining()).then_some(divergence)
     }

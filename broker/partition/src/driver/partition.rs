@@ -117,7 +117,7 @@ impl Partition {
     /// A replica with an open log. It neither leads nor serves before [`Partition::lead`].
     pub fn new(parts: Parts) -> Self {
         let reader = parts.log.reader();
-        let high_watermark = parts.high_watermark.min(reader.log_end()).max(reader.log_start());
+        let high_watermark = parts.high_watermark.min(reader.log_end()).max(reader.local_start());
         Self {
             at: parts.at,
             topic: parts.topic,
@@ -173,6 +173,12 @@ impl Partition {
         self.settings.load_full()
     }
 
+    /// The first offset that clients can read. The log on this disk begins at the
+    /// [local start](LogReader::local_start), which is never lower.
+    pub fn log_start(&self) -> Offset {
+        self.reader.local_start()
+    }
+
     /// Consumers read below it.
     pub fn high_watermark(&self) -> Offset {
         Offset::new(self.high_watermark.load(Ordering::Acquire))
@@ -209,7 +215,7 @@ impl Partition {
             return Err(PartitionError::OutOfRange {
                 name: self.to_string(),
                 offset: before,
-                log_start: self.reader.log_start(),
+                log_start: self.log_start(),
                 high_watermark,
             });
         }
@@ -222,7 +228,7 @@ impl Partition {
 
     /// The second half: makes the log start durable, and returns it.
     pub(crate) fn store_log_start(&self, epoch: LeaderEpoch) -> Result<Offset, PartitionError> {
-        let log_start = self.reader.log_start();
+        let log_start = self.reader.local_start();
         // Read the log start under the checkpoint's lock. Otherwise the later of two concurrent deletions could write the
         // older value.
         let starts = std::iter::once(self).filter_map(Self::log_start_row);
@@ -242,7 +248,7 @@ impl Partition {
     }
 
     pub fn describe(&self) -> Description {
-        let (log_start, high_watermark) = (self.reader.log_start(), self.high_watermark());
+        let (log_start, high_watermark) = (self.log_start(), self.high_watermark());
         Description {
             log_start,
             last_stable_offset: self.reader.last_stable_offset(high_watermark),
@@ -274,7 +280,7 @@ impl Partition {
     /// Its row in the checkpoint of log starts; call it under the checkpoint's lock. `None` during a truncation, which may
     /// have written a newer row already.
     pub(crate) fn log_start_row(&self) -> Option<(TopicPartition, Offset)> {
-        Some((self.at, self.reader.log_start_to_checkpoint()?))
+        Some((self.at, self.reader.local_start_to_checkpoint()?))
     }
 
     /// The time of the last append to each segment; empty if the log is closed or poisoned.

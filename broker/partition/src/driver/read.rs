@@ -154,7 +154,7 @@ impl Partition {
         if planted(Defect::ReadAboveHighWatermark) {
             high_watermark = self.reader.log_end();
         }
-        let log_start = self.reader.log_start();
+        let log_start = self.log_start();
         // A new leader's high watermark lags at first, so consumers may have read beyond it. Let them wait.
         let mut waits = request.offset <= self.reader.log_end();
         if planted(Defect::RefuseAboveHighWatermark) {
@@ -215,7 +215,7 @@ impl Partition {
             next_epoch: self.reader.latest_epoch().is_none().then_some(current),
         };
         let found = match query {
-            OffsetQuery::Earliest => return Ok(end(self.reader.log_start())),
+            OffsetQuery::Earliest => return Ok(end(self.log_start())),
             OffsetQuery::Latest if from == ReadFrom::AnyReplica => {
                 return Ok(end(self.reader.log_end()));
             }

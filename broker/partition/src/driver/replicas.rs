@@ -37,7 +37,7 @@ impl Partition {
         leads?;
         self.check_replica(follower.broker)?;
         // Read the ends before the epochs. Otherwise an epoch that begins in between would seem to end before its start.
-        let (log_start, log_end) = (self.reader.log_start(), self.reader.log_end());
+        let (log_start, log_end) = (self.reader.local_start(), self.reader.log_end());
         let epochs = self.reader.epochs();
         let log = LeaderLog { log_start, log_end, epochs: &epochs };
         let mut check = log.compare(position);
@@ -198,7 +198,7 @@ impl Partition {
         }
         Ok(Some(ReplicaRecords {
             high_watermark: self.high_watermark(),
-            log_start: self.reader.log_start(),
+            log_start: self.reader.local_start(),
             tombstones_kept_from: self.tombstones_kept_from(),
             // After the read, too: state is discarded before compaction removes the batches that contain it.
             discarded_producers_end: self.reader.discarded_producers_end(),
@@ -211,7 +211,7 @@ impl Partition {
         let mut guard = self.lock_log()?;
         self.check_leads_exactly(epoch)?;
         let log = self.open(&mut guard)?;
-        let at = log.log_start();
+        let at = log.local_start();
         Ok((at, log.start_state(at)))
     }
 

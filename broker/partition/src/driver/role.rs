@@ -112,7 +112,7 @@ impl Partition {
         let synced_end = self.reader.synced_end();
         let ends = Ends { log_end: self.reader.log_end(), synced_end };
         let last_epoch = self.reader.latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED);
-        LogState { log_start: self.reader.log_start(), ends, last_epoch }
+        LogState { log_start: self.reader.local_start(), ends, last_epoch }
     }
 
     /// A sync has ended.

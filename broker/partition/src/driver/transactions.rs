@@ -107,14 +107,14 @@ impl Partition {
     /// below it. A group that has committed this offset has read all records below `readable_end`. May block on the disk,
     /// but only in a log with transactions.
     pub fn records_end(&self, readable_end: Offset) -> Offset {
-        let (log_start, high_watermark) = (self.reader.log_start(), self.high_watermark());
+        let (local_start, high_watermark) = (self.reader.local_start(), self.high_watermark());
         if !self.reader.may_have_markers() {
             return readable_end;
         }
         let (mut end, mut aborted) = (readable_end, Vec::new());
         for _ in 0..TRAILING_BATCHES_MAX {
-            if end <= log_start {
-                return log_start;
+            if end <= local_start {
+                return local_start;
             }
             // A batch that cannot be read counts as records. Its consumers get the error.
             let Ok(Some(last)) = self.reader.batch_at(end.plus(-1)) else { break };

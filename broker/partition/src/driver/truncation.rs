@@ -84,7 +84,7 @@ impl<'a> Step<'a> {
     /// The log, if it has to start over: its new end is below the log start, so no record is
     /// shared.
     fn unshared_log(&mut self) -> Option<(&mut Log, Offset)> {
-        let log = self.log.as_mut().filter(|log| self.to < log.log_start())?;
+        let log = self.log.as_mut().filter(|log| self.to < log.local_start())?;
         Some((log, self.to))
     }
 

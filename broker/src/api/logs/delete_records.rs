@@ -52,7 +52,7 @@ impl Call for Request {
                 self.items.iter().map(|item| intent(&image, item)),
             );
             let log_start =
-                |item: &Item| services.table.get(item.partition).map(|it| it.reader().log_start());
+                |item: &Item| services.table.get(item.partition).map(|it| it.log_start());
             let old: Vec<_> =
                 self.items.iter().map(|item| log_start(item).unwrap_or(Offset::NONE)).collect();
             let mut items = answer_in_turns(Arc::clone(&services), self.items, delete).await;

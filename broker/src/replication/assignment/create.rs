@@ -100,7 +100,7 @@ impl Assignment {
         if dir.existing_folder(at).is_ok() {
             restore_metadata(dir, wanted);
             match Log::open(dir, at, options.clone(), now) {
-                Ok((log, _)) if keeps_records || log.log_end() == log.log_start() => {
+                Ok((log, _)) if keeps_records || log.log_end() == log.local_start() => {
                     return Ok(log);
                 }
                 // No other broker has these records, and the operator has not given them up.

@@ -83,7 +83,7 @@ impl Repairer {
 
     /// The first records in `range` that another replica has.
     async fn search(&self, partition: &Partition, range: BadRange) -> Option<Search> {
-        let from = range.from.max(partition.reader().log_start());
+        let from = range.from.max(partition.reader().local_start());
         let sources = self.sources(partition)?;
         let search = sources.first_in(BadRange { from, ..range }, &self.options);
         self.stop.run_until_cancelled(search).await

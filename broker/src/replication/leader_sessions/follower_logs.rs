@@ -68,7 +68,7 @@ impl Candidate {
     /// consumers may read more records.
     pub(super) fn has_offsets(&self) -> bool {
         self.last_sent.is_none_or(|last_sent| {
-            self.partition.reader().log_start() > last_sent.log_start
+            self.partition.reader().local_start() > last_sent.log_start
                 || (self.partition.has_redirected()
                     && self.partition.high_watermark() > last_sent.high_watermark
                     && !self.catches_up())

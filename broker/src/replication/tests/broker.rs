@@ -227,7 +227,7 @@ impl Broker {
     pub(crate) fn log(&self, at: TopicPartition) -> Vec<u8> {
         let (replica, mut bytes) = (self.replica(at), Vec::new());
         let reader = replica.reader();
-        let mut from = reader.log_start();
+        let mut from = reader.local_start();
         while from < reader.log_end() {
             let read = reader.read(from, 1 << 20, reader.log_end(), true).unwrap().into_bytes();
             let last = thalweg_protocol::batch::BatchReader::new(read.clone()).last();

@@ -175,7 +175,7 @@ impl<'a> History<'a> {
         }
         let ends = |broker: &Broker| {
             let replica = broker.replica(partition(0));
-            (replica.reader().log_start(), replica.reader().log_end())
+            (replica.reader().local_start(), replica.reader().log_end())
         };
         let (_, before) = ends(follower);
         match rng.u32(..100) {

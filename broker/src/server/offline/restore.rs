@@ -232,7 +232,7 @@ impl RestoringLog {
         let (mut from, mut to) = (0, 0);
         for batch in BatchReader::new(batches.clone()) {
             let header = batch.map_err(AppendError::from)?.header;
-            let is_deleted = header.next_offset() <= self.log.log_start();
+            let is_deleted = header.next_offset() <= self.log.local_start();
             let batch_end = to + header.total_bytes();
             self.producer_max = self.producer_max.max(header.producer);
             if is_deleted {
@@ -256,7 +256,7 @@ impl RestoringLog {
         for open in log.reader().open_transactions() {
             log.abort_orphan(open, epoch, now)?;
         }
-        let (at, start, end) = (log.partition(), log.log_start(), log.log_end());
+        let (at, start, end) = (log.partition(), log.local_start(), log.log_end());
         log.close()?;
         Ok(RestoredLog { at, start, end, producer_max })
     }

@@ -118,7 +118,7 @@ fn confirm_disputed(
 ) -> Result<u64, RepairError> {
     let mut confirmed = 0;
     for ours in reader.disputed_batches() {
-        let from = ours.base_offset.max(reader.log_start());
+        let from = ours.base_offset.max(reader.local_start());
         let found = find(BadRange { from, next_good: from.next() });
         let Some(theirs) = found.and_then(|it| BatchHeader::decode(&it).ok()) else { continue };
         if theirs.leader_epoch == ours.leader_epoch {
@@ -142,7 +142,7 @@ fn change_log(
     with_log(&mut |log| changed = change(log));
     changed?;
     // This fails if other damage hides markers. Reads report that damage.
-    drop(reader.aborts_between(&reader.segments(), reader.log_start(), reader.log_end()));
+    drop(reader.aborts_between(&reader.segments(), reader.local_start(), reader.log_end()));
     Ok(())
 }
 
@@ -230,7 +230,7 @@ impl SegmentCopy<'_> {
         // The damaged bytes from the offset `at` on.
         let (mut at, mut unreplaced) = (range.from, bytes.clone());
         loop {
-            let wanted = BadRange { from: at.max(self.reader.log_start()), ..range };
+            let wanted = BadRange { from: at.max(self.reader.local_start()), ..range };
             let found = (wanted.from < wanted.next_good).then(|| find(wanted)).flatten();
             // The other replica does not verify fresh batches, except the first one that it is asked for.
             let batches = BatchReader::new(found.unwrap_or_default()).map_while(Result::ok);
@@ -295,7 +295,7 @@ impl SegmentCopy<'_> {
 
     fn check_fits(&self, batch: &Batch, range: BadRange) -> Result<(), RepairError> {
         let header = &batch.header;
-        let at = header.base_offset.max(self.reader.log_start());
+        let at = header.base_offset.max(self.reader.local_start());
         let reason = if self.reader.epoch_at(at) != Some(header.leader_epoch) {
             "they have another leader epoch"
         } else if header.base_offset < range.from || header.next_offset() > range.next_good {

@@ -121,7 +121,7 @@ impl Log {
     /// The first batch, if the log has no records and its end lies inside this batch.
     fn first_within(&self, batches: &Bytes) -> Result<Option<Batch>, AppendError> {
         let log_end = self.log_end();
-        if self.log_start() < log_end {
+        if self.local_start() < log_end {
             return Ok(None);
         }
         let Some(Ok(first)) = BatchReader::new(batches.clone()).next() else { return Ok(None) };
@@ -139,7 +139,7 @@ impl Log {
         let reader = self.reader();
         let _withdrawal = reader.leave_journal().map_err(|error| self.as_append_error(error))?;
         // Store the log start, because the base offset in the name of the new first segment is lower.
-        let noted = shared.dir.write_log_starts([(shared.partition, self.log_start())]);
+        let noted = shared.dir.write_log_starts([(shared.partition, self.local_start())]);
         noted.map_err(|error| self.as_append_error(error.into()))?;
         let _exclusive = shared.exchange();
         let base = first.header.base_offset;

@@ -28,7 +28,7 @@ impl Log {
     /// Moves the log start up to `to` and deletes the segments below it. The caller has checked that `to` is not above
     /// the high watermark, and must store the new log start durably before it responds.
     pub fn delete_below(&mut self, to: Offset) -> Result<DeletedSegments, LogError> {
-        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let (log_start, log_end) = (self.local_start(), self.log_end());
         if to > log_end {
             let action = "delete records";
             return Err(LogError::OutOfRange { action, offset: to, log_start, log_end });
@@ -62,7 +62,7 @@ impl Log {
     pub(super) fn expired_end(&self, now: TimestampMs, high_watermark: Offset) -> Option<Offset> {
         let limits =
             RetentionLimits { ms: self.options.retention_ms, bytes: self.options.retention_bytes };
-        let state = RetentionState { log_start: self.log_start(), high_watermark, now };
+        let state = RetentionState { log_start: self.local_start(), high_watermark, now };
         let ages = self.segment_ages();
         let active_is_empty = self.active.position == 0;
         let active = if active_is_empty { ActivePolicy::Keep } else { ActivePolicy::MayExpire };
@@ -72,7 +72,7 @@ impl Log {
 
     /// Removes the segments that have only deleted records, even the active segment.
     pub(super) fn remove_deleted(&mut self) -> Result<DeletedSegments, LogError> {
-        if self.log_start() == self.log_end() {
+        if self.local_start() == self.log_end() {
             match self.roll_for_deletion() {
                 // The closed segments make room for the next attempt.
                 Err(error) if error.is_full() => {}
@@ -83,7 +83,7 @@ impl Log {
     }
 
     fn remove_closed(&mut self) -> Result<DeletedSegments, LogError> {
-        let below = self.shared.segments.load().place_of(self.log_start()).unwrap_or(0);
+        let below = self.shared.segments.load().place_of(self.local_start()).unwrap_or(0);
         self.remove_oldest(below)
     }
 

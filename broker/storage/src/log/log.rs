@@ -71,7 +71,7 @@ impl Log {
     }
 
     /// The first offset that can be read.
-    pub fn log_start(&self) -> Offset {
+    pub fn local_start(&self) -> Offset {
         Offset::new(self.shared.log_start.load(Ordering::Acquire))
     }
 
@@ -141,7 +141,7 @@ impl Log {
             // A change may have failed half-way. Nothing more is written or acknowledged.
             return Ok(());
         }
-        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let (log_start, log_end) = (self.local_start(), self.log_end());
         let recovery_point = self.shared.ends.recovery_point();
         let synced_end = self.shared.ends.synced_end();
         invariant!(log_start <= log_end, "log start <= log end", log_start, log_end);

@@ -196,7 +196,7 @@ impl<'a> OngoingTruncation<'a> {
             log.producers = state.producers;
             log.since_snapshot = 0;
         } else {
-            let log_start = log.log_start();
+            let log_start = log.local_start();
             log.change_epochs(|epochs| epochs.truncate_to(end) | epochs.trim_below(log_start));
             let known = self.producers.take().unwrap_or_else(|| log.producers.below(end));
             if log.producers.truncate_to(end) == AfterTruncation::Rebuild {

@@ -29,7 +29,7 @@ impl Log {
     pub fn sample_append_time(&mut self, now: TimestampMs) {
         // The caller may have read the clock before the last append.
         let last_append = TimestampMs::new(self.shared.last_append.load(Ordering::Acquire));
-        self.append_times.add(self.log_start(), self.log_end(), now.max(last_append));
+        self.append_times.add(self.local_start(), self.log_end(), now.max(last_append));
     }
 
     /// The first offset that retention keeps if it need not keep whole segments. It is at most the
@@ -39,12 +39,13 @@ impl Log {
         let by_age = self.options.retention_ms.and_then(|ms| self.start_by_age(now.plus(-ms)));
         let by_size = self.options.retention_bytes.and_then(|bytes| self.start_by_size(bytes));
         let start = whole_segments.max(by_age).max(by_size).unwrap_or(Offset::ZERO);
-        start.min(high_watermark).max(self.log_start())
+        start.min(high_watermark).max(self.local_start())
     }
 
     /// The end of the oldest records whose timestamps and appends are both before `time`.
     fn start_by_age(&self, time: TimestampMs) -> Option<Offset> {
-        let appended = self.append_times.end_before(time).filter(|end| *end > self.log_start())?;
+        let appended =
+            self.append_times.end_before(time).filter(|end| *end > self.local_start())?;
         // Keep the records if the search fails. Reads and the scrub report the cause.
         let younger = self.reader().offset_at_time(time, appended).ok()?;
         Some(younger.map_or(appended, |record| record.offset))
@@ -66,7 +67,7 @@ impl Log {
     /// The approximate part of the oldest segment that is deleted, in thousandths; `None` if no
     /// record of it is. The larger the part, the less has to be copied for each freed byte.
     pub fn deleted_share(&self) -> Option<u64> {
-        let (segments, log_start) = (self.shared.segments.load(), self.log_start());
+        let (segments, log_start) = (self.shared.segments.load(), self.local_start());
         let oldest = segments.get(0).filter(|oldest| oldest.base_offset() < log_start)?;
         if segments.end_of(0, self.log_end()) <= log_start {
             return Some(1000);
@@ -86,7 +87,7 @@ impl Log {
     fn remove_deleted_if_any(&mut self) -> Result<DeletedSegments, LogError> {
         let segments = self.shared.segments.load_full();
         let is_empty = segments.bytes() == 0;
-        if is_empty || segments.end_of(0, self.log_end()) > self.log_start() {
+        if is_empty || segments.end_of(0, self.log_end()) > self.local_start() {
             // A log that does not change keeps the mark of a clean stop.
             return Ok(DeletedSegments::default());
         }

@@ -95,7 +95,7 @@ impl Log {
 
     /// The first batch of the next piece of `segment`, which ends at the offset `end`.
     fn first_of_piece(&self, segment: &Segment, end: Offset) -> io::Result<Option<LocatedBatch>> {
-        let (log_start, bytes) = (self.log_start(), segment.visible());
+        let (log_start, bytes) = (self.local_start(), segment.visible());
         let has_both = segment.base_offset() < log_start && log_start < end;
         if !has_both || segment.bad().all().iter().any(|range| range.next_good > log_start) {
             return Ok(None);

@@ -96,7 +96,7 @@ impl Fixture {
     }
 
     fn restart(&mut self, recovery_point: i64, end: impl Fn(&SimDisk)) -> RecoveryReport {
-        let log_start = self.reader().log_start();
+        let log_start = self.reader().local_start();
         self.log = None;
         // The directory's lock ends with the process.
         let Self { disk, files, .. } = self;
@@ -127,7 +127,7 @@ impl Fixture {
     /// The base offsets of all readable batches, from successive reads.
     fn bases(&self) -> Vec<i64> {
         let reader = self.reader();
-        let mut at = reader.log_start();
+        let mut at = reader.local_start();
         let mut bases = Vec::new();
         while at < reader.log_end() {
             let read = reader.read(at, 1_000, reader.log_end(), true).unwrap();
@@ -296,7 +296,7 @@ fn segment_deleted_during_sync() {
         writer.lock().unwrap().delete_below(offset(3)).unwrap();
     });
     assert_eq!(reader.sync().unwrap(), offset(6));
-    assert_eq!((reader.log_start(), reader.segment_count()), (offset(3), 1));
+    assert_eq!((reader.local_start(), reader.segment_count()), (offset(3), 1));
 }
 
 #[test]

@@ -71,7 +71,7 @@ impl Log {
         &mut self,
         to: Offset,
     ) -> Result<Option<TruncationPlan>, LogError> {
-        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let (log_start, log_end) = (self.local_start(), self.log_end());
         if to >= log_end {
             // The log may have a last epoch without records, because they were deleted. Without this, comparisons with
             // other replicas would name that epoch forever.
@@ -107,7 +107,7 @@ impl Log {
             })
         };
         let (position, end) = look().map_err(|error| self.failed("read", &path, error))?;
-        let log_start = self.log_start();
+        let log_start = self.local_start();
         if end < log_start {
             // A deletion moved the log start into this batch, so no readable record is left.
             return Ok(TruncationPlan::emptying(log_start));

@@ -258,7 +258,7 @@ impl LogReader {
         blocking: Blocking,
     ) -> Result<Option<Read<LogSlice>>, ReadError> {
         // Load the end before the list, so that the list contains every segment below this end.
-        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let (log_start, log_end) = (self.local_start(), self.log_end());
         if from < log_start || from > log_end {
             return Err(ReadError::OutOfRange { offset: from, log_start, log_end });
         }
@@ -276,7 +276,7 @@ impl LogReader {
 
     /// A truncation or deletion removed the data after the range was checked; check it again.
     fn recheck_range(&self, from: Offset) -> Result<Read<LogSlice>, ReadError> {
-        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let (log_start, log_end) = (self.local_start(), self.log_end());
         if from < log_start || from > log_end {
             return Err(ReadError::OutOfRange { offset: from, log_start, log_end });
         }

@@ -109,15 +109,15 @@ impl LogReader {
         &self.shared.partition_dir.path
     }
 
-    /// The first offset that can be read.
-    pub fn log_start(&self) -> Offset {
+    /// The first offset that can be read from this log. Clients of a tiered topic can read earlier offsets from the store.
+    pub fn local_start(&self) -> Offset {
         Offset::new(self.shared.log_start.load(Ordering::Acquire))
     }
 
     /// The log start for the directory's checkpoint; call it under the checkpoint's lock. `None` during a truncation, which
     /// writes the new log start before it publishes it.
-    pub fn log_start_to_checkpoint(&self) -> Option<Offset> {
-        (!self.shared.ends.is_truncating()).then(|| self.log_start())
+    pub fn local_start_to_checkpoint(&self) -> Option<Offset> {
+        (!self.shared.ends.is_truncating()).then(|| self.local_start())
     }
 
     /// The offset after the last record.
@@ -147,7 +147,7 @@ impl LogReader {
     /// Forgets the markers below `high_watermark`, so call it whenever the high watermark rises.
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let unstable = self.shared.unstable.first_offset(high_watermark);
-        unstable.map_or(high_watermark, |first| first.min(high_watermark)).max(self.log_start())
+        unstable.map_or(high_watermark, |first| first.min(high_watermark)).max(self.local_start())
     }
 
     /// The open transactions, oldest first.
@@ -241,7 +241,7 @@ impl LogReader {
         if !self.shared.partition_dir.has_had_damage.load(Ordering::Acquire) {
             return found;
         }
-        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let (log_start, log_end) = (self.local_start(), self.log_end());
         let segments = self.segments();
         for (place, segment) in segments.as_slice().iter().enumerate() {
             let end_offset = segments.end_of(place, log_end);

@@ -75,7 +75,7 @@ impl LogReader {
     ///
     /// A large batch is not verified. If the checksums differ, ask [`is_damaged_at`](Self::is_damaged_at) on both sides.
     pub fn checksum_before(&self, end: Offset) -> Result<Option<u32>, ReadError> {
-        if end <= self.log_start() || end > self.log_end() {
+        if end <= self.local_start() || end > self.log_end() {
             return Ok(None);
         }
         let last = self.look_up(end.plus(-1), |segment, file, found, end_offset| {

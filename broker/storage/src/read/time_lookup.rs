@@ -64,7 +64,7 @@ impl LogReader {
         below: Offset,
         counts: &dyn Fn(&Segments, &BatchHeader) -> Result<bool, ReadError>,
     ) -> Result<Option<TimedOffset>, ReadError> {
-        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let (log_start, log_end) = (self.local_start(), self.log_end());
         let segments = self.segments();
         let candidates = segments.as_slice().iter().enumerate();
         let mut found = None;
@@ -110,7 +110,7 @@ impl LogReader {
 
     /// The record with the largest timestamp, or the first of several; `None` in an empty log. May block on the disk.
     pub fn max_timestamp(&self, below: Offset) -> Result<Option<TimedOffset>, ReadError> {
-        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let (log_start, log_end) = (self.local_start(), self.log_end());
         let below = below.min(log_end);
         let segments = self.segments();
         let first = segments.place_of(log_start).unwrap_or(0);

@@ -82,7 +82,7 @@ impl StoredEpochs {
         }
         let is_wrong = log.judge_epochs(suspects).map_err(io::Error::other)?;
         if is_wrong {
-            let epochs = log.epochs_from_batches(log.log_start()..log.log_end())?;
+            let epochs = log.epochs_from_batches(log.local_start()..log.log_end())?;
             log.shared.epochs.store(Arc::new(epochs));
         }
         let is_durable = self.is_durable || self.is_emptied(log.log_end());
@@ -139,8 +139,8 @@ impl LogReader {
     fn add_first_epochs(&self) -> io::Result<()> {
         let known = self.epochs();
         let end = known.entries().first().map_or(self.log_end(), |first| first.start);
-        if self.log_start() < end {
-            let mut epochs = self.epochs_from_batches(self.log_start()..end)?;
+        if self.local_start() < end {
+            let mut epochs = self.epochs_from_batches(self.local_start()..end)?;
             epochs.extend(&known);
             self.shared.epochs.store(Arc::new(epochs));
         }
@@ -172,7 +172,7 @@ impl LogReader {
     /// Judges the batches at the boundaries of the epochs, and at the `suspects`. Returns true if
     /// the file is damaged. Otherwise the contradicting batches cannot be read from now on.
     fn judge_epochs(&self, mut suspects: Vec<Offset>) -> Result<bool, ReadError> {
-        let (epochs, log_start) = (self.epochs(), self.log_start());
+        let (epochs, log_start) = (self.epochs(), self.local_start());
         let starts = epochs.entries().iter().map(|entry| entry.start.max(log_start));
         suspects.extend(starts.flat_map(|start| [start.plus(-1), start]));
         suspects.sort_unstable();
@@ -206,7 +206,7 @@ impl LogReader {
 
     /// The batch that contains `offset`, unless it is deleted or known to be damaged.
     fn witness(&self, offset: Offset) -> Result<Option<(BatchHeader, Witness)>, ReadError> {
-        let (epochs, log_start) = (self.epochs(), self.log_start());
+        let (epochs, log_start) = (self.epochs(), self.local_start());
         if !(log_start..self.log_end()).contains(&offset) {
             return Ok(None);
         }
@@ -235,7 +235,7 @@ impl Log {
             segment.bad().end_dispute(batch, false);
             return Ok(());
         };
-        corrected.trim_below(self.log_start());
+        corrected.trim_below(self.local_start());
         self.shared.epochs.store(Arc::new(corrected));
         self.shared.epochs_dirty.store(true, Ordering::Release);
         segment.bad().end_dispute(batch, true);

@@ -30,7 +30,7 @@ impl Log {
         let known = producers.discarded_end().max(self.producers.discarded_end());
         let lost = || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
         producers.raise_discarded_end(known.or_else(|| Some(lost())));
-        let from = from.or(first).unwrap_or_else(|| self.log_start());
+        let from = from.or(first).unwrap_or_else(|| self.local_start());
         // An older snapshot has forgotten its open transactions, so this replay would miss their aborts.
         let is_outdated = from < self.shared.compaction_progress().removed_tombstones_end
             && producers.first_aborted().is_some();
@@ -115,7 +115,7 @@ impl Log {
     /// deposed leader may have aborted a transaction that then commits. Commit markers need not hold: they are final.
     pub(super) fn hold_uncommitted_aborts(&self) -> io::Result<()> {
         let committed = self.shared.dir.high_watermark(self.partition()).unwrap_or(Offset::ZERO);
-        let uncommitted = committed.max(self.log_start())..self.log_end();
+        let uncommitted = committed.max(self.local_start())..self.log_end();
         if uncommitted.is_empty() {
             return Ok(());
         }

@@ -68,7 +68,7 @@ impl Log {
     pub(super) fn resume_skipped(&self, marks: BTreeSet<Offset>) -> io::Result<()> {
         let (reader, mut repaired, mut obsolete) = (self.reader(), Vec::new(), Vec::new());
         for &offset in &marks {
-            let from = offset.max(self.log_start());
+            let from = offset.max(self.local_start());
             if reader.segments().place_of(offset).is_none() || from >= self.log_end() {
                 obsolete.push(offset);
             } else if !reader.is_damaged_at(from).map_err(io::Error::other)? {
@@ -115,7 +115,7 @@ impl Log {
     /// then the marks.
     fn remove_state_after(&self, marks: &[Offset]) -> io::Result<()> {
         let Some(&first) = marks.first() else { return Ok(()) };
-        let (segments, from) = (self.shared.segments.load_full(), first.max(self.log_start()));
+        let (segments, from) = (self.shared.segments.load_full(), first.max(self.local_start()));
         self.remove_snapshots(|offset| offset > from)?;
         for segment in segments.as_slice().iter().skip(segments.place_of(from).unwrap_or(0)) {
             segment.remove_aborts()?;

@@ -36,7 +36,7 @@ impl LogReader {
             readable_end = self.last_stable_offset(readable_end);
         }
         let end = request.offsets.end.min(readable_end);
-        let start = request.offsets.start.max(self.log_start()).min(end);
+        let start = request.offsets.start.max(self.local_start()).min(end);
         let result = SearchResult {
             offsets: start..end,
             resume: end,
@@ -94,7 +94,7 @@ impl Searcher<'_> {
                 None => self.scan(floor)?,
             }
         }
-        if self.result.resume <= self.reader.log_start() {
+        if self.result.resume <= self.reader.local_start() {
             // The remaining records were deleted meanwhile.
             self.result.resume = start;
         }
@@ -105,7 +105,7 @@ impl Searcher<'_> {
     fn floor(&self, lowest: Offset) -> Option<Offset> {
         let SearchResult { resume, bytes_read, ref offsets, .. } = self.result;
         let has_read_enough = bytes_read >= self.request.read_bytes_max && resume < offsets.end;
-        let floor = lowest.max(self.reader.log_start());
+        let floor = lowest.max(self.reader.local_start());
         (floor < resume && !has_read_enough && !self.is_stopped).then_some(floor)
     }
 
@@ -216,7 +216,7 @@ impl Searcher<'_> {
                 Err(error) => return Err(error),
             }
         }
-        let (log_start, log_end) = (reader.log_start(), reader.readable_end(reader.log_end()));
+        let (log_start, log_end) = (reader.local_start(), reader.readable_end(reader.log_end()));
         Err(ReadError::OutOfRange { offset: from, log_start, log_end })
     }
 

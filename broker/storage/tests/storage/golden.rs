@@ -176,7 +176,7 @@ fn read_log(dir: &Arc<LogDir>, at: TopicPartition) -> Vec<(i64, i32, Vec<Row>)> 
     let now = TimestampMs::new(1_700_000_200_000);
     let (log, _) = Log::open(dir, at, log_options(), now).unwrap();
     let reader = log.reader();
-    let (mut next, mut found) = (reader.log_start(), Vec::new());
+    let (mut next, mut found) = (reader.local_start(), Vec::new());
     while next < reader.log_end() {
         let read = reader.read(next, 1 << 20, reader.log_end(), true).unwrap();
         next = read.next();

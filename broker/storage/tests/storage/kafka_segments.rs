@@ -285,13 +285,13 @@ fn kafka_folder_opens_as_log() {
         // Nothing was rebuilt, truncated or found damaged, so the files were accepted as Kafka left them.
         let as_left = RecoveryReport { is_complete: true, ..RecoveryReport::default() };
         assert_eq!(report, as_left, "{}", topic.name);
-        assert_eq!(log.log_start(), Offset::ZERO, "{}", topic.name);
+        assert_eq!(log.local_start(), Offset::ZERO, "{}", topic.name);
         assert_eq!(log.log_end().get(), topic.log_end(), "{}", topic.name);
         let start = EpochStart { epoch: LeaderEpoch::FIRST, start: Offset::ZERO };
         assert_eq!(log.epochs().entries(), [start], "{}", topic.name);
 
         let reader = log.reader();
-        let (mut next, mut all) = (reader.log_start(), Vec::new());
+        let (mut next, mut all) = (reader.local_start(), Vec::new());
         while next < reader.log_end() {
             let read = reader.read(next, 600, reader.log_end(), true).unwrap();
             next = read.next();

@@ -475,10 +475,10 @@ impl Bench {
         let removed = self.log().apply_retention(now, end).unwrap();
         let reader = self.reader();
         assert_eq!(reader.bytes_on_disk(), before - removed.bytes);
-        assert!(reader.log_start() >= self.model.log_start);
+        assert!(reader.local_start() >= self.model.log_start);
         let fits = before <= bytes_max || reader.bytes_on_disk() >= bytes_max;
         assert!(!by_size || fits, "seed {}: too much was deleted", self.seed);
-        self.model.log_start = reader.log_start();
+        self.model.log_start = reader.local_start();
         self.forget_deleted();
     }
 
@@ -567,7 +567,7 @@ impl Bench {
 
     fn check_ends(&self) {
         let (reader, model) = (self.reader(), &self.model);
-        assert_eq!(reader.log_start(), model.log_start, "seed {}", self.seed);
+        assert_eq!(reader.local_start(), model.log_start, "seed {}", self.seed);
         assert_eq!(reader.log_end(), model.log_end, "seed {}", self.seed);
         assert!(reader.synced_end() <= reader.log_end(), "seed {}", self.seed);
         assert_eq!(reader.latest_epoch(), model.latest, "seed {}", self.seed);

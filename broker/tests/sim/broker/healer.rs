@@ -68,7 +68,7 @@ fn attempt(
     totals: &mut Totals,
 ) -> Option<BrokerId> {
     let search = |range: BadRange| {
-        let from = range.from.max(partition.reader().log_start());
+        let from = range.from.max(partition.reader().local_start());
         peers.read(entry.brokers(), (partition.at(), entry.leader_epoch), from)
     };
     let found = search(range);

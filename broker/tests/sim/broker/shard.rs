@@ -59,7 +59,7 @@ impl Shard {
         context: &GroupContext<'_>,
     ) -> Option<Self> {
         let reader = partition.reader();
-        let (mut from, end) = (reader.log_start(), reader.log_end());
+        let (mut from, end) = (reader.local_start(), reader.log_end());
         if !partition.leads_in(epoch) || partition.high_watermark() < end {
             return None;
         }

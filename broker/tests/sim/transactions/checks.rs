@@ -216,7 +216,7 @@ impl Replica<'_> {
     /// Checks the aborted lists by their effect: a reader gets exactly the records of committed transactions.
     fn compare_visible(&self, replay: &Replay) -> CheckResult {
         let (reader, below) = (self.partition.reader(), self.partition.last_stable_offset());
-        let (mut from, mut found) = (reader.log_start(), Vec::new());
+        let (mut from, mut found) = (reader.local_start(), Vec::new());
         while from < below {
             let read = reader.read_committed(from, 500, below, true);
             let read = read.map_err(|error| format!("cannot read at offset {from}: {error}"))?;

@@ -190,7 +190,7 @@ fn open_log(dir: &Arc<LogDir>, at: TopicPartition, length: usize) -> bool {
     let _ = reader.offset_at_time(TimestampMs::new(1_700_000_000_001), reader.log_end());
     let _ = reader.max_timestamp(reader.log_end());
     let _ = reader.epoch_end(LeaderEpoch::new(2));
-    let (mut next, mut whole) = (reader.log_start(), true);
+    let (mut next, mut whole) = (reader.local_start(), true);
     while next < reader.log_end() {
         match reader.read(next, 1 << 20, reader.log_end(), true) {
             Ok(read) => {

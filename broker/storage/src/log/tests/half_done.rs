@@ -130,12 +130,12 @@ fn checkpoint_keeps_the_log_start_of_a_log_that_starts_over() {
     it.log().delete_below(offset(12)).unwrap();
     let (reader, seen) = (it.reader(), Arc::new(Mutex::new(Vec::new())));
     let noted = Arc::clone(&seen);
-    it.disk.during_sync(move || noted.lock().unwrap().push(reader.log_start_to_checkpoint()));
+    it.disk.during_sync(move || noted.lock().unwrap().push(reader.local_start_to_checkpoint()));
     it.log().reset(offset(0), NOW).unwrap();
     it.disk.clear_hook();
     let seen = seen.lock().unwrap();
     assert!(seen.len() > 1 && !seen.contains(&Some(offset(12))), "{seen:?}");
-    assert_eq!(it.reader().log_start_to_checkpoint(), Some(offset(0)));
+    assert_eq!(it.reader().local_start_to_checkpoint(), Some(offset(0)));
 }
 
 /// As a leader, this replica would otherwise let a follower continue that has missed tombstones.

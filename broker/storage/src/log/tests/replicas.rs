@@ -67,7 +67,7 @@ fn follower_starts_over_inside_batch() {
     follower.append(1);
     follower.log().reset(offset(7), NOW).unwrap();
     follower.fetch(&leader);
-    let ends = |it: &Fixture| (it.reader().log_start(), it.reader().log_end(), it.bases());
+    let ends = |it: &Fixture| (it.reader().local_start(), it.reader().log_end(), it.bases());
     assert_eq!(ends(&follower), ends(&leader));
     assert_eq!(follower.reader().latest_epoch(), leader.reader().latest_epoch());
     follower.reader().sync().unwrap();
@@ -91,7 +91,7 @@ fn follower_continues_inside_batch_after_power_failure() {
     }
     follower.restart(0, |disk| disk.crash(Crash::seeded(1).leaving(Survivors::Nothing)));
     assert_eq!(
-        (follower.reader().log_start(), follower.reader().log_end()),
+        (follower.reader().local_start(), follower.reader().log_end()),
         (offset(7), offset(7))
     );
     assert_eq!(follower.reader().segment_count(), 2, "vacuous: the old segment is gone");

@@ -27,7 +27,7 @@ impl Fixture {
 
     pub(super) fn ends(&self) -> [i64; 3] {
         let reader = self.reader();
-        [reader.log_start(), reader.synced_end(), reader.log_end()].map(Offset::get)
+        [reader.local_start(), reader.synced_end(), reader.log_end()].map(Offset::get)
     }
 
     pub(super) fn produce(&mut self, sequence: i32) -> Result<Appended, AppendError> {

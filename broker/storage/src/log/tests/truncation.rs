@@ -145,7 +145,7 @@ fn unsynced_damage_around_log_start_is_truncated() {
     it.disk.flip_bit(&path, 100, 0).unwrap();
     let report = it.reopen(0);
     assert_eq!((report.bad_ranges, report.may_have_lost_suffix), (vec![], true));
-    assert_eq!((it.reader().log_start(), it.reader().log_end()), (offset(1), offset(1)));
+    assert_eq!((it.reader().local_start(), it.reader().log_end()), (offset(1), offset(1)));
     it.append(3);
     assert_eq!(it.bases(), [1]);
     it.reopen(1);

@@ -124,7 +124,7 @@ impl World {
     }
 
     pub(crate) fn delete_records(&mut self) -> Verdict {
-        let start = self.log().log_start().get();
+        let start = self.log().local_start().get();
         let below = self.machine.rng.i64(start..=self.model.synced.max(start));
         self.delete_below(below)
     }
@@ -134,7 +134,7 @@ impl World {
         let done = self.log().delete_below(Offset::new(below)).map_err(|it| it.to_string());
         let dir = self.dir();
         let done = done.and_then(|_| {
-            let start = (partition(), self.log().log_start());
+            let start = (partition(), self.log().local_start());
             dir.write_log_starts([start]).map_err(|it| it.to_string())
         });
         if self.settle("deleting records", done)?.is_some() {
@@ -157,7 +157,7 @@ impl World {
     /// Reads a slice and keeps it.
     pub(crate) fn hold_slice(&mut self) -> Verdict {
         let reader = self.reader();
-        let (start, end) = (reader.log_start(), reader.log_end());
+        let (start, end) = (reader.local_start(), reader.log_end());
         let from = Offset::new(self.machine.rng.i64(start.get()..=end.get()));
         let read = reader.slice(from, 3000, end, true);
         if let Some(read) = self.settle("a read", read)? {

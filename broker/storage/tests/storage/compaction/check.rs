@@ -15,7 +15,7 @@ impl World {
     pub(crate) fn compare(&mut self) -> Verdict {
         self.log().check_invariants().map_err(|violation| violation.to_string())?;
         let reader = self.reader();
-        let (start, end) = (reader.log_start().get(), reader.log_end().get());
+        let (start, end) = (reader.local_start().get(), reader.log_end().get());
         ensure!(end == self.model.end(), "log end is {end}, not {}", self.model.end());
         let found = self.read_all(&reader, start, end)?;
         let cleaned = reader.cleaned_end().get();
@@ -132,7 +132,7 @@ impl World {
 
     /// Lets producers continue where the log ends for them. A producer that the log may have forgotten gets a new id.
     pub(crate) fn align_writers(&mut self) {
-        let start = self.log().log_start().get();
+        let start = self.log().local_start().get();
         for writer in &mut self.writers {
             let (epoch, known) = self.model.of_producer(writer.producer, start);
             if let Some((_, last, _)) = known.last() {

@@ -112,7 +112,7 @@ fn fetch(leader: &Log, follower: &mut Log, bytes_max: usize, now: TimestampMs, s
 
 fn values(log: &Log) -> Values {
     let reader = log.reader();
-    let (mut at, mut values) = (reader.log_start(), Values::new());
+    let (mut at, mut values) = (reader.local_start(), Values::new());
     while at < reader.log_end() {
         let read = reader.read(at, 10_000, reader.log_end(), true).unwrap();
         at = read.next();
@@ -141,7 +141,7 @@ impl Follower {
             return;
         }
         if self.log.log_end() < leader.reader().removed_tombstones_end() {
-            let at = leader.log_start();
+            let at = leader.local_start();
             self.log.start_over(at, &leader.start_state(at), now).unwrap();
             seen.started_over += 1;
         } else {

@@ -131,7 +131,7 @@ impl Life for World {
     fn trace(&self, step: &str) {
         if self.machine.traces {
             let log = self.log.as_ref();
-            let ends = log.map(|log| (log.log_start().get(), log.log_end().get()));
+            let ends = log.map(|log| (log.local_start().get(), log.log_end().get()));
             let cleaned = log.map(|log| log.reader().cleaned_end().get());
             let (synced, down) = (self.model.synced, self.is_stopped());
             eprintln!("{step}: {ends:?}, synced {synced}, cleaned {cleaned:?}, stopped {down}");
@@ -169,7 +169,7 @@ impl Life for World {
         let Some((log, report)) = self.settle("opening the log", opened)? else {
             return Ok(false);
         };
-        self.model.recovered(log.log_start().get(), log.log_end().get())?;
+        self.model.recovered(log.local_start().get(), log.log_end().get())?;
         ensure!(report.bad_ranges.is_empty(), "damage was found where there is none: {report:?}");
         self.machine.seen.exchanges_finished += report.finished_exchanges;
         self.log = Some(log);

@@ -182,7 +182,7 @@ impl World {
     pub(crate) fn truncate(&mut self) -> Verdict {
         let at = self.pick();
         let mut part = self.parts[at].locked();
-        let start = part.log().log_start().get();
+        let start = part.log().local_start().get();
         let places = part.history.boundaries(start);
         // Mostly near the end, as for a follower.
         let from = if self.machine.rng.u8(0..3) == 0 { 0 } else { places.len().saturating_sub(6) };
@@ -209,7 +209,7 @@ impl World {
     pub(crate) fn start_over(&mut self) -> Verdict {
         let at = self.pick();
         let mut part = self.parts[at].locked();
-        let (start, end) = (part.log().log_start().get(), part.log().log_end().get());
+        let (start, end) = (part.log().local_start().get(), part.log().log_end().get());
         let to = self.machine.rng.i64(start..end + 20);
         part.history.open_reset = Some(to);
         let done = part.log().reset(Offset::new(to), TimestampMs::new(self.machine.now));
@@ -232,7 +232,7 @@ impl World {
     pub(crate) fn delete_records(&mut self) -> Verdict {
         let at = self.pick();
         let mut part = self.part(at);
-        let (start, synced) = (part.log().log_start().get(), part.history.synced);
+        let (start, synced) = (part.log().local_start().get(), part.history.synced);
         let below = self.machine.rng.clone().i64(start..=synced.max(start));
         part.history.start_max = part.history.start_max.max(below);
         let done = part.log().delete_below(Offset::new(below));
@@ -259,7 +259,7 @@ impl World {
         let done = done.map_err(|error| error.to_string()).and_then(|_| self.write_log_start(at));
         if self.settle_unless_full("retention", done)?.is_some() {
             let mut part = self.part(at);
-            let start = part.log().log_start().get();
+            let start = part.log().local_start().get();
             let moved = start > part.history.start;
             part.history.start = start;
             drop(part);
@@ -270,7 +270,7 @@ impl World {
 
     fn write_log_start(&self, at: usize) -> Verdict {
         let mut part = self.part(at);
-        let start = (part.id, part.log().log_start());
+        let start = (part.id, part.log().local_start());
         self.dir().write_log_starts([start]).map_err(|error| error.to_string())
     }
 

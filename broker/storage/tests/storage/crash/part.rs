@@ -127,7 +127,7 @@ impl Part {
         if self.discarded.contains(&writer.producer) {
             return Ok(false);
         }
-        let start = self.log().log_start().get();
+        let start = self.log().local_start().get();
         let known = self.history.of_producer(writer.producer, start);
         let recent = known.len().saturating_sub(REMEMBERED);
         let Some((stored, _)) = rng.choice(known.get(recent..).unwrap_or_default()) else {
@@ -168,7 +168,7 @@ impl Part {
     pub(crate) fn check(&mut self) -> Verdict {
         self.log().check_invariants().map_err(|violation| violation.to_string())?;
         let reader = self.log().reader();
-        let (start, end) = (reader.log_start().get(), reader.log_end().get());
+        let (start, end) = (reader.local_start().get(), reader.log_end().get());
         ensure!(end == self.history.end(), "log end is {end}, not {}", self.history.end());
         ensure!(
             start >= self.history.start,
@@ -293,7 +293,7 @@ impl Part {
     /// A restart or a truncation has removed batches. Producers continue where the log ends for them; one that the log
     /// may have forgotten gets a new id.
     pub(crate) fn align_writers(&mut self) {
-        let start = self.log().log_start().get();
+        let start = self.log().local_start().get();
         for writer in &mut self.writers {
             let known = self.history.of_producer(writer.producer, start);
             if let Some((stored, it)) = known.last() {

@@ -88,7 +88,7 @@ impl World {
         }
         let opened = Log::open(dir, part.id, Self::options(), self.machine.clock());
         let Some((log, report)) = self.settle("opening a log", opened)? else { return Ok(false) };
-        let (start, end, before) = (log.log_start(), log.log_end(), part.history.end());
+        let (start, end, before) = (log.local_start(), log.log_end(), part.history.end());
         if self.last_stop != Stop::PowerCut {
             let dropped = part.history.open_reset.map(|_| 0);
             let least = dropped.or(part.history.open_truncation).unwrap_or(before);
@@ -175,7 +175,7 @@ impl Life for World {
         let stand = |part: &Arc<Mutex<Part>>| {
             let part = part.locked();
             let (synced, start) = (part.history.synced, part.history.start);
-            let ends = part.log.as_ref().map(|log| (log.log_start().get(), log.log_end().get()));
+            let ends = part.log.as_ref().map(|log| (log.local_start().get(), log.log_end().get()));
             format!("log {ends:?}, answered {start} to {synced}")
         };
         let stands: Vec<_> = self.parts.iter().map(stand).collect();

@@ -81,7 +81,7 @@ impl Bench {
             let batch = read.and_then(|read| BatchReader::new(read.into_bytes()).next()?.ok());
             batch.is_some_and(|batch| batch.verify_checksum().is_ok())
         };
-        (reader.log_start().get()..reader.log_end().get()).filter(is_intact).collect()
+        (reader.local_start().get()..reader.log_end().get()).filter(is_intact).collect()
     }
 
     pub(super) fn damage(&self) -> Option<&str> {

@@ -53,7 +53,7 @@ impl World<'_> {
 
     fn any_offset(&mut self) -> Offset {
         let reader = self.bench.reader();
-        Offset::new(self.random.i64(reader.log_start().get()..=reader.log_end().get()))
+        Offset::new(self.random.i64(reader.local_start().get()..=reader.log_end().get()))
     }
 
     fn step(&mut self) {
@@ -78,7 +78,7 @@ impl World<'_> {
             _ => self.restore_index(),
         }
         let reader = self.bench.reader();
-        self.high_watermark = self.high_watermark.clamp(reader.log_start(), reader.log_end());
+        self.high_watermark = self.high_watermark.clamp(reader.local_start(), reader.log_end());
         (0..2).for_each(|_| self.check());
     }
 

@@ -49,7 +49,7 @@ fn change(bench: &mut Bench, random: &mut Rng, epoch: i32) {
     append(bench.log(), random, epoch);
     bench.checkpoint();
     let reader = bench.reader();
-    let offset = Offset::new(random.i64(reader.log_start().get()..=reader.log_end().get()));
+    let offset = Offset::new(random.i64(reader.local_start().get()..=reader.log_end().get()));
     match random.u8(0..8) {
         0..3 => assert!(bench.log().truncate(offset.max(reader.log_end().plus(-30)), NOW).is_ok()),
         3 => assert!(bench.log().delete_below(offset).is_ok()),
@@ -100,5 +100,5 @@ fn concurrent_indexer_changes_no_result() {
     bench.log().roll().unwrap();
     index_all(&reader, &options);
     let skipped = find(&reader, "absent").skipped_offsets;
-    assert_eq!(skipped, reader.log_end().since(reader.log_start()).unsigned_abs());
+    assert_eq!(skipped, reader.log_end().since(reader.local_start()).unsigned_abs());
 }

@@ -62,7 +62,7 @@ pub(super) fn plain_scan(
     request: &SearchRequest<'_>,
 ) -> (Vec<Record>, Vec<i64>) {
     let (mut hits, mut damaged) = (Vec::new(), Vec::new());
-    let (mut at, mut end) = (reader.log_start(), request.high_watermark);
+    let (mut at, mut end) = (reader.local_start(), request.high_watermark);
     if request.is_read_committed {
         end = reader.last_stable_offset(end);
     }

@@ -152,7 +152,7 @@ impl Bench {
 
     /// A replica on another disk that has started over at this log's start.
     pub(crate) fn started_over(&mut self) -> Self {
-        let (mut follower, at) = (Self::with(self.options.clone()), self.reader().log_start());
+        let (mut follower, at) = (Self::with(self.options.clone()), self.reader().local_start());
         follower.log().start_over(at, &self.log().start_state(at), NOW).unwrap();
         follower
     }

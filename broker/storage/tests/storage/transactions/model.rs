@@ -145,7 +145,7 @@ impl World<'_> {
     fn hand_over(&mut self) {
         // A power failure may have brought back deleted segments, but not the snapshot at their start.
         self.bench.log().delete_below(self.deleted_below).unwrap();
-        let (mut follower, start) = (self.bench.started_over(), self.bench.reader().log_start());
+        let (mut follower, start) = (self.bench.started_over(), self.bench.reader().local_start());
         check_producers(follower.log(), &Replay::of(&self.history, start.get()));
         follower.catch_up_with(&self.bench);
         follower.checkpoint();
@@ -155,7 +155,7 @@ impl World<'_> {
 
     fn check_reads(&mut self, replay: &Replay) {
         let (reader, high_watermark) = (self.bench.reader(), self.high_watermark);
-        let (start, stable) = (reader.log_start().get(), self.bench.last_stable(high_watermark));
+        let (start, stable) = (reader.local_start().get(), self.bench.last_stable(high_watermark));
         // A restart releases the transactions of uncommitted commit markers.
         let lowest = replay.last_stable(high_watermark, |_| true).max(start);
         let highest = replay.last_stable(high_watermark, |it| it == Marker::Abort).max(start);

@@ -122,7 +122,7 @@ impl Replica {
     /// All batches as they are stored.
     pub(super) fn batches(&self) -> Vec<Batch> {
         let reader = self.reader();
-        let (mut at, mut batches) = (reader.log_start(), Vec::new());
+        let (mut at, mut batches) = (reader.local_start(), Vec::new());
         while at < reader.log_end() {
             let read = reader.read(at, 1 << 20, reader.log_end(), true).unwrap();
             at = read.next();
@@ -134,7 +134,7 @@ impl Replica {
     /// The records that a consumer gets with `read_committed`, in several fetches.
     pub(super) fn consumed(&self) -> Vec<Record> {
         let (reader, end) = (self.reader(), self.last_stable_offset());
-        let (mut at, mut consumed) = (reader.log_start(), Vec::new());
+        let (mut at, mut consumed) = (reader.local_start(), Vec::new());
         while at < end {
             let read = reader.read_committed(at, READ_BYTES, end, true).unwrap();
             at = read.next();
