@@ -244,6 +244,7 @@ impl Groups {
             self.forget_saves(&name, at);
             self.write(Record::Offset(Arc::clone(&name), at, None));
         }
+        self.forget_topic_names(&name);
         self.forget_group(&name);
         Ok(())
     }
@@ -278,6 +279,7 @@ impl Groups {
             self.forget_offset(&name, at);
             each.push((at, Ok(())));
         }
+        self.follow_topic_names(&name, context);
         Ok(each)
     }
 

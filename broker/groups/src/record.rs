@@ -3,14 +3,14 @@
 //! A key starts with its kind, a value with its version, each a `u16`. `docs/disk-format.md` describes them, and golden
 //! files pin them. Both kinds of groups share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones.
 //! Kinds 9 to 12 are for transactions, and exist only from metadata version 4 on. Kinds 13 and 14 name
-//! creators, and kind 15 is the save of a queue, from version 5 on.
+//! creators, and kinds 15 and 16 are the saves and the topics of a queue, from version 5 on.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::Wire;
-use thalweg_protocol::{ProducerId, TopicPartition};
+use thalweg_protocol::{ProducerId, TopicId, TopicPartition};
 
 use crate::classic::{
     StoredAssignment, StoredClassicMember, StoredGeneration, put_assignment, put_classic_member,
@@ -29,7 +29,7 @@ use crate::stored::{
 };
 use crate::transaction::{StoredTransaction, put_transaction, take_transaction};
 
-/// The name of a group, a member or a user, or a transactional id. Cheap to clone.
+/// The name of a group, a member, a user or a topic, or a transactional id. Cheap to clone.
 pub type Name = Arc<str>;
 
 /// One record: its key, and the new value, or `None` if the key is deleted.
@@ -65,6 +65,8 @@ pub enum Record {
     TransactionCreator(Name, Option<Name>),
     /// A save of a queue in a partition, by its slot.
     Save(Name, TopicPartition, u8, Option<Save>),
+    /// The id of the topic with this name that a queue reads.
+    QueueTopic(Name, Name, Option<TopicId>),
 }
 
 /// Why a record cannot be read.
@@ -93,6 +95,7 @@ const BARRIER: u16 = 12;
 const GROUP_CREATOR: u16 = 13;
 const TRANSACTION_CREATOR: u16 = 14;
 const SAVE: u16 = 15;
+const QUEUE_TOPIC: u16 = 16;
 
 /// The version of all values so far.
 const VERSION: u16 = 0;
@@ -116,6 +119,7 @@ impl Record {
                 | Self::GroupCreator(_, None)
                 | Self::TransactionCreator(_, None)
                 | Self::Save(_, _, _, None)
+                | Self::QueueTopic(_, _, None)
         )
     }
 
@@ -151,6 +155,10 @@ impl Record {
                 put_partition_key(&mut writer, SAVE, group, *at);
                 writer.u8(*slot);
             }
+            Self::QueueTopic(group, topic, _) => {
+                put_key(&mut writer, QUEUE_TOPIC, group);
+                writer.text(topic);
+            }
             Self::Barrier => writer.u16(BARRIER),
             Self::GroupCreator(group, _) => put_key(&mut writer, GROUP_CREATOR, group),
             Self::TransactionCreator(id, _) => put_key(&mut writer, TRANSACTION_CREATOR, id),
@@ -175,6 +183,7 @@ impl Record {
             Self::PendingOffsets(_, _, value) => put_pending(&mut writer, value.as_ref()?),
             Self::LastMarker(_, value) => put_last_marker(&mut writer, (*value)?),
             Self::Save(_, _, _, value) => value.as_ref()?.encode(&mut writer),
+            Self::QueueTopic(_, _, id) => writer.put(id.as_ref()?.as_bytes()),
             Self::Barrier => {}
             Self::GroupCreator(_, user) | Self::TransactionCreator(_, user) => {
                 writer.text(user.as_ref()?);
@@ -187,7 +196,7 @@ impl Record {
     pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<Self>, RecordError> {
         let mut key = Reader::new(key);
         let kind = key.u16("key.kind")?;
-        if !(OFFSET..=SAVE).contains(&kind) {
+        if !(OFFSET..=QUEUE_TOPIC).contains(&kind) {
             return Ok(None);
         }
         let mut value = value.map(|value| open(kind, value)).transpose()?;
@@ -227,6 +236,10 @@ impl Record {
             SAVE => {
                 let (at, slot) = (take_partition(key)?, key.u8("key.slot")?);
                 Self::Save(group, at, slot, take(value, |it| Save::decode(it, "save"))?)
+            }
+            QUEUE_TOPIC => {
+                let id = take(value, |it| it.array("topic").map(TopicId::from_bytes))?;
+                Self::QueueTopic(group, key.text("key.topic")?.into(), id)
             }
             PENDING_OFFSETS => {
                 Self::PendingOffsets(group, take_partition(key)?, take(value, take_pending)?)

@@ -2,17 +2,18 @@
 //!
 //! Committed offsets belong to a topic id. When a topic is created again, a group without members would therefore show no
 //! lag in it. So each offset in the old topic is replaced with an empty entry for the same partition of the new one: the group
-//! reads that partition, and has committed nothing. Its next member starts as in any new topic.
+//! reads that partition, and has committed nothing. Its next member starts as in any new topic. Queues follow the names that they
+//! store, in `share/topic_names.rs`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use thalweg_protocol::{Offset, TopicId, TopicPartition};
+use thalweg_protocol::{TopicId, TopicPartition};
 
 use crate::options::{GroupContext, TopicFacts, Topics};
 use crate::record::{Name, Record};
 use crate::request::CommittedOffset;
-use crate::state::{Group, Groups, OffsetTopic};
+use crate::state::{Groups, OffsetTopic};
 
 impl Groups {
     /// Remembers the name of a topic with offsets, because nobody knows it once the topic is deleted.
@@ -33,6 +34,7 @@ impl Groups {
 
     /// Makes groups continue with topics that have replaced deleted ones.
     pub(crate) fn follow_replaced_topics(&mut self, context: &GroupContext<'_>) {
+        self.follow_all_topic_names(context);
         let replacement = |(id, topic): (&TopicId, &OffsetTopic)| {
             let newer = context.topics.named(topic.name.as_deref()?)?;
             // With old metadata, the name may still belong to the deleted topic.
@@ -71,11 +73,7 @@ impl Groups {
         let exists = usize::try_from(at.partition.get()).is_ok_and(|it| it < newer.partitions);
         let group = self.groups.get(name);
         if exists && group.is_some_and(|group| !group.offsets.contains_key(&replacement)) {
-            // A queue must not skip the records that arrive before its leader opens the partition.
-            let offset =
-                if group.is_some_and(Group::is_queue) { Offset::ZERO } else { Offset::NONE };
-            let none =
-                CommittedOffset { offset, commit_time: context.wall, ..CommittedOffset::NONE };
+            let none = CommittedOffset { commit_time: context.wall, ..CommittedOffset::NONE };
             self.write(Record::Offset(Arc::clone(name), replacement, Some(none)));
             self.remember_name(newer.id, context.topics);
         }

@@ -92,6 +92,7 @@ impl Groups {
     pub(crate) fn clean(&mut self, context: &GroupContext<'_>) -> Round {
         self.expire_offsets(context.wall);
         self.expire_topics(context);
+        self.follow_all_topic_names(context);
         self.check_totals();
         self.finish_round(context)
     }

@@ -86,6 +86,8 @@ pub(crate) struct Group {
     pub(crate) classic: Classic,
     /// The saves of a queue.
     pub(crate) saves: BTreeMap<TopicPartition, SaveChain>,
+    /// The topics of a queue by name, including deleted topics.
+    pub(crate) topic_names: BTreeMap<Name, TopicId>,
     pub(crate) figures: Figures,
 }
 
@@ -257,6 +259,7 @@ impl Groups {
             self.resolve(&name, context.topics, &mut matched);
             self.dirty.insert(name);
         }
+        self.follow_all_topic_names(context);
         self.settle(context);
         self.check_totals();
         std::mem::take(&mut self.written)
@@ -269,7 +272,8 @@ impl Groups {
         let is_half = |m: &Member| m.stored.is_none() || m.current.epoch == MemberEpoch::JOIN;
         let half = |(id, member): (&Name, &Member)| is_half(member).then(|| Arc::clone(id));
         let halves: Vec<Name> = group.members.iter().filter_map(half).collect();
-        let (unnamed, has_saves) = (group.stored.is_none(), !group.saves.is_empty());
+        let unnamed = group.stored.is_none();
+        let is_queue = !group.saves.is_empty() || !group.topic_names.is_empty();
         let classic = group.classic.members.iter().filter(|(_, member)| member.stored.is_none());
         let classic: Vec<Name> = classic.map(|(id, _)| Arc::clone(id)).collect();
         for member in classic {
@@ -281,7 +285,7 @@ impl Groups {
         }
         if unnamed {
             let queue = || StoredGroup::queue(GroupEpoch::new(1), wall);
-            let stored = if has_saves { queue() } else { Self::fresh(Some(wall)) };
+            let stored = if is_queue { queue() } else { Self::fresh(Some(wall)) };
             self.write(Record::Group(Arc::clone(name), Some(stored)));
         }
     }
@@ -387,6 +391,7 @@ impl Groups {
                 self.pending_offsets.replay_list(&group, at, list.unwrap_or_default());
             }
             Record::Save(group, at, slot, save) => self.replay_save(group, at, slot, save),
+            Record::QueueTopic(group, topic, id) => self.replay_topic_name(group, topic, id),
             Record::LastMarker(id, marker) => self.pending_offsets.replay_marker(id, marker),
             Record::GroupCreator(name, user) => self.creators.replay(name, user),
             Record::Transaction(..) | Record::TransactionCreator(..) | Record::Barrier => {}
@@ -416,6 +421,14 @@ impl Groups {
         self.save_bytes += chain.bytes();
         if chain.slots().is_empty() {
             saves.remove(&at);
+        }
+    }
+
+    fn replay_topic_name(&mut self, name: Name, topic: Name, id: Option<TopicId>) {
+        if let Some(id) = id {
+            self.group(name).topic_names.insert(topic, id);
+        } else if let Some(group) = self.groups.get_mut(&name) {
+            group.topic_names.remove(&topic);
         }
     }
 
@@ -460,6 +473,9 @@ impl Groups {
             records.extend(group.classic.stored(&name()));
             for (at, offset) in group.offsets.iter().collect::<BTreeMap<_, _>>() {
                 records.push(Record::Offset(name(), *at, Some(offset.clone())));
+            }
+            for (topic, id) in &group.topic_names {
+                records.push(Record::QueueTopic(name(), Arc::clone(topic), Some(*id)));
             }
             for (at, chain) in &group.saves {
                 let record = |it: &Save| Record::Save(name(), *at, it.slot, Some(it.clone()));

@@ -22,6 +22,8 @@ pub struct QueueContext<'a> {
     /// The time for delays, which outlast a leader.
     pub wall: TimestampMs,
     pub settings: &'a GroupSettings,
+    /// The latest time at which these settings are known to have been current.
+    pub settings_confirmed: Option<Monotonic>,
     pub limits: Limits,
     pub logs: &'a dyn Logs,
 }

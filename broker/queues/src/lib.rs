@@ -21,6 +21,7 @@ mod context;
 mod delivery;
 mod effect;
 mod entries;
+mod epochs;
 mod keys;
 mod letter;
 mod queue;

@@ -6,7 +6,8 @@
 //! ```text
 //! Closed   -> Opening:   a request needs the partition, and a call goes to the shard
 //! Opening  -> Locating:  the stored state has arrived
-//! Locating -> Open:      the state has an offset, or share.auto.offset.reset has given one
+//! Locating -> Open:      the state has an offset, or share.auto.offset.reset has given one; without a save, the settings
+//!                        are known to be at least as new as the state
 //! any      -> Closed:    the shard refuses, or the leader epoch changes
 //! any      -> gone:      this broker no longer leads, or the share partition has been idle for a minute
 //! ```
@@ -27,7 +28,7 @@ use thalweg_protocol::{Offset, TopicPartition};
 use crate::chunk::Chunk;
 use crate::context::QueueContext;
 use crate::effect::{Effect, ShareId};
-use crate::request::{Acknowledgement, Member, QueueError, Request, RequestId};
+use crate::request::{Acknowledgement, Delivery, Member, QueueError, Request, RequestId};
 use crate::requests::{Granted, Pending, Requests};
 use crate::share_partition::SharePartition;
 use crate::tally::Tally;
@@ -83,7 +84,8 @@ enum Stage {
     /// With the earliest time for the open.
     Closed(Monotonic),
     Opening,
-    Locating(Opened, Location),
+    /// With the time at which the stored state has arrived.
+    Locating(Opened, Monotonic, Location),
     Open(Box<SharePartition>),
 }
 
@@ -157,6 +159,13 @@ impl Queue {
         self.take_back(granted.unwrap_or_default());
     }
 
+    /// Returns the records of a response that could not be sent. Their attempts do not count.
+    pub fn on_unsent(&mut self, at: TopicPartition, delivery: &Delivery) {
+        if let Some(share) = self.tracked.get_mut(&at).and_then(Tracked::share) {
+            share.take_back(delivery);
+        }
+    }
+
     /// The connection of a member's session has ended.
     pub fn lose_session(&mut self, member: &Member, context: &QueueContext<'_>) {
         self.end_fetches_of(member);
@@ -177,7 +186,7 @@ impl Queue {
 
     /// The result of an [`Effect::Find`]: the offset of the record, if there is one.
     pub fn on_found(&mut self, id: ShareId, result: Result<Option<Offset>, ApiError>) {
-        let Some(Tracked { stage: Stage::Locating(_, location), .. }) = self.tracked_as(id) else {
+        let Some(Tracked { stage: Stage::Locating(.., location), .. }) = self.tracked_as(id) else {
             return;
         };
         match result {

@@ -49,7 +49,9 @@ pub(crate) struct Requests {
     pending: BTreeMap<RequestId, Pending>,
     /// The requests that wait for records.
     pub(crate) fetching: BTreeSet<RequestId>,
-    /// Those among them that may end before their time: brief fetches, and fetches of members with locks.
+    /// Those among them that acquire.
+    pub(crate) acquiring: BTreeSet<RequestId>,
+    /// The fetching requests that may end before their time: brief fetches, and fetches of members with locks.
     pub(crate) impatient: BTreeSet<RequestId>,
     /// The ends of the waits, and the deadlines.
     timers: BTreeSet<(Monotonic, RequestId)>,
@@ -144,6 +146,12 @@ impl Requests {
         self.timers.remove(&(pending.wait_end, id));
         self.timers.remove(&(pending.deadline, id));
         Some(pending)
+    }
+
+    /// The first fetching request from `from` on. With `acquires`, idle workers are skipped without a look at each.
+    pub(crate) fn next_fetch(&self, from: RequestId, acquires: bool) -> Option<RequestId> {
+        let ids = if acquires { &self.acquiring } else { &self.fetching };
+        ids.range(from..).next().copied()
     }
 
     pub(crate) fn ids(&self) -> Vec<RequestId> {

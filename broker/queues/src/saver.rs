@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use thalweg_groups::{Basis, Save};
-use thalweg_protocol::Offset;
+use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::backlog::Backlog;
 use crate::context::QueueContext;
 use crate::effect::ShareId;
+use crate::epochs::epochs_below;
 use crate::stored::put_entry;
 
 /// The size that the deltas may reach together, however small their snapshot is.
@@ -19,6 +20,8 @@ pub(crate) struct Saver {
     basis: Basis,
     /// The slot and the scanned end of the newest save; `None` before the first save.
     newest: Option<(u8, Offset)>,
+    /// The leader epoch of the record before the scanned end of the newest save, if the log had that record.
+    end_epoch: Option<LeaderEpoch>,
     snapshot_bytes: usize,
     deltas_bytes: usize,
     /// The number of saves that were made.
@@ -27,7 +30,7 @@ pub(crate) struct Saver {
 
 impl Saver {
     pub(crate) const fn new(basis: Basis) -> Self {
-        Self { basis, newest: None, snapshot_bytes: 0, deltas_bytes: 0, made: 0 }
+        Self { basis, newest: None, end_epoch: None, snapshot_bytes: 0, deltas_bytes: 0, made: 0 }
     }
 
     pub(crate) const fn basis(&self) -> Basis {
@@ -53,9 +56,11 @@ impl Saver {
     ) -> Save {
         let (start, end, changed) =
             (backlog.start(), backlog.end(), backlog.entries.take_changes());
-        let mut slot =
-            self.newest.filter(|it| it.0 < context.limits.deltas_max).map_or(0, |it| it.0 + 1);
-        let mut entries = Vec::new();
+        let end_epoch = context.logs.epoch_at(share.at, end.plus(-1));
+        let is_same_epoch = std::mem::replace(&mut self.end_epoch, end_epoch) == end_epoch;
+        let before = self.newest.filter(|it| is_same_epoch && it.0 < context.limits.deltas_max);
+        let mut slot = before.map_or(0, |it| it.0 + 1);
+        let (mut entries, mut epochs) = (Vec::new(), Vec::new());
         if slot > 0 {
             for offset in changed.range(start..) {
                 put_entry(&mut entries, *offset, backlog.entries.get(*offset));
@@ -66,6 +71,7 @@ impl Saver {
             }
         }
         if slot == 0 {
+            epochs = epochs_below(context.logs, share.at, end);
             entries.clear();
             for (offset, entry) in backlog.entries.by_offset() {
                 put_entry(&mut entries, *offset, Some(entry));
@@ -73,15 +79,15 @@ impl Saver {
             (self.snapshot_bytes, self.deltas_bytes) = (entries.len(), 0);
         }
         (self.newest, self.made) = (Some((slot, end)), self.made + 1);
-        // If that record is deleted, this leader's epoch still shows where a later leader has replaced the log.
-        let end_epoch = context.logs.epoch_at(share.at, end.plus(-1));
         Save {
             id,
             follows: std::mem::replace(&mut self.basis, Basis::Save { id }),
             leader_epoch: share.leader_epoch,
             slot,
             start,
+            // If that record is deleted, this leader's epoch still shows where a later leader has replaced the log.
             end_epoch: end_epoch.unwrap_or(share.leader_epoch),
+            epochs,
             lock_ms: u32::try_from(lock.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX),
             progress: backlog.progress(),
             entries: entries.into(),

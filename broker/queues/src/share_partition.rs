@@ -23,6 +23,7 @@ use crate::cache::BatchCache;
 use crate::context::{LogFacts, QueueContext};
 use crate::effect::ShareId;
 use crate::entries::State;
+use crate::epochs::common_end;
 use crate::read_ahead::ReadAhead;
 use crate::request::{Delivery, RequestId};
 use crate::saver::Saver;
@@ -137,6 +138,9 @@ impl SharePartition {
         let epoch_end =
             context.logs.epoch_end(id.at, epoch).filter(|_| epoch >= LeaderEpoch::FIRST);
         let mut end = stored_end.min(log.log_end).min(epoch_end.unwrap_or(stored_end));
+        if let Some(snapshot) = opened.saves.first() {
+            end = common_end(context.logs, id.at, end, &snapshot.epochs);
+        }
         if planted(Defect::IgnoreLostTail) {
             end = stored_end;
         }

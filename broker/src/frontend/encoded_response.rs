@@ -6,6 +6,7 @@ use thalweg_protocol::codec::Chunks;
 use thalweg_storage::{LogSlice, SegmentPin};
 
 use crate::api::Failure;
+use crate::coordinator::Acquired;
 
 /// A response that can be sent.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub(crate) struct EncodedResponse {
     /// Whether the request may have changed something: a client that misses the response must not assume that nothing
     /// happened.
     pub(crate) may_report_change: bool,
+    /// The records that a queue must get back if the response is dropped.
+    pub(crate) acquired: Option<Box<Acquired>>,
 }
 
 /// Records of a response that are sent from the log without a copy.
@@ -40,6 +43,7 @@ pub(crate) struct Reply<M> {
     slices: LogSlices,
     /// The bytes that a search or a queue has read for this response.
     read_bytes: usize,
+    acquired: Option<Box<Acquired>>,
 }
 
 /// Gets the bytes of the records that were read for a response, and returns the response's throttle time in milliseconds.
@@ -69,6 +73,7 @@ impl EncodedResponse {
             pinned: Vec::new(),
             error_codes,
             may_report_change: false,
+            acquired: None,
         }
     }
 
@@ -81,7 +86,7 @@ impl EncodedResponse {
 
 impl<M> Reply<M> {
     pub(super) fn new(error_codes: Vec<ErrorCode>, message: M) -> Self {
-        Self { message, error_codes, slices: LogSlices::default(), read_bytes: 0 }
+        Self { message, error_codes, slices: LogSlices::default(), read_bytes: 0, acquired: None }
     }
 
     /// A response without entries that count as errors.
@@ -101,13 +106,20 @@ impl<M> Reply<M> {
         Self { read_bytes, ..self }
     }
 
+    /// The same response, for which a queue has locked these records.
+    #[must_use]
+    pub(super) fn with_acquired(self, acquired: Option<Acquired>) -> Self {
+        Self { acquired: acquired.map(Box::new), ..self }
+    }
+
     /// The bytes that count against the fetch quota.
     pub(super) const fn record_bytes(&self) -> usize {
         self.slices.bytes + self.read_bytes
     }
 
     pub(super) fn encode(mut self, frame: impl FnOnce(&mut M) -> Chunks) -> EncodedResponse {
-        EncodedResponse::new(self.error_codes, frame(&mut self.message)).with_slices(self.slices)
+        let encoded = EncodedResponse::new(self.error_codes, frame(&mut self.message));
+        EncodedResponse { acquired: self.acquired, ..encoded.with_slices(self.slices) }
     }
 }
 

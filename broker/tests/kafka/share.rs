@@ -1,5 +1,6 @@
 //! Share groups with the requests of Kafka's clients: members, sessions, acknowledgements, settings and offsets.
 
+use thalweg_broker::base::ByteSize;
 use thalweg_client::{CommitOffset, NewQueue};
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
@@ -345,4 +346,46 @@ async fn offsets_change_only_without_members() {
     assert_eq!(member.acquire(4, &[]).await, [(3, 3, 1)]);
     assert_eq!(member.client.call(0, &delete).await.error_code, ErrorCode::NONE);
     assert_eq!(member.position().await, None);
+}
+
+/// The record has one attempt, and its response never fits, in either protocol.
+#[tokio::test]
+async fn response_without_memory_spends_no_attempt() {
+    let fixture = Fixture::start_with(|config| {
+        config.groups.offsets_partitions = 1;
+        config.limits.answer_bytes_max = ByteSize::kib(128);
+        config.limits.answer_memory_bytes_max = ByteSize::kib(128);
+    });
+    let client = fixture.client();
+    create(&client, "t", 1, &[]).await;
+    let queue = NewQueue::new("q").topic("t").setting("share.delivery.count.limit", "1");
+    within(client.admin().create_queue(queue)).await.unwrap();
+    KafkaClient::connect(&fixture).await.produce(9, "t", batch(&[&"v".repeat(200_000)])).await;
+    let await_returns = async |count: u32| {
+        until_async("the record is returned", async || {
+            let metrics = fixture.get("/metrics").await.1;
+            let name = r#"thalweg_queue_outcomes_total{outcome="returned"} "#;
+            let found = metrics.lines().find_map(|line| line.strip_prefix(name));
+            found.is_some_and(|found| found.parse::<u32>().unwrap() >= count)
+        })
+        .await;
+    };
+    for (count, id) in [(1, "m"), (2, "n")] {
+        let mut member = Member::new(&fixture, "q", id).await;
+        let request = member.fetch_request(1, &[]);
+        member.client.send(2, &request).await;
+        member.client.closed().await;
+        await_returns(count).await;
+    }
+    let queue = client.queue("q");
+    let receive = async {
+        loop {
+            let received = queue.receive(1, std::time::Duration::from_secs(1)).await;
+            assert!(received.unwrap_or_default().is_empty());
+        }
+    };
+    tokio::select! {
+        () = receive => {}
+        () = await_returns(4) => {}
+    }
 }

@@ -9,9 +9,10 @@
 mod chain;
 mod rules;
 mod save;
+mod topic_names;
 
 pub(crate) use chain::SaveChain;
 pub use save::{
-    Basis, ENTRIES_BYTES_MAX, Opened, QueueCall, QueueReply, QueueStart, Save, ShareStep,
-    StepOutcome,
+    Basis, ENTRIES_BYTES_MAX, Opened, QueueCall, QueueReply, QueueStart, Save, ScannedEpoch,
+    ShareStep, StepOutcome,
 };

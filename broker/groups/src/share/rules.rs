@@ -67,6 +67,8 @@ impl Groups {
         let name = Name::from(commit.group.as_str());
         let was_queue = self.groups.get(&name).is_some_and(Group::is_queue);
         self.make_queue(&name, context.wall);
+        // A topic may have been created again since the last tick.
+        self.follow_topic_names(&name, context);
         for (item, _) in commit.items.iter().zip(&each).filter(|(_, it)| it.1.is_ok()) {
             let at = item.partition;
             // Only a queue starts at 0 in a partition without an offset. Another group takes the given offset.
@@ -90,6 +92,7 @@ impl Groups {
             self.write_offset(&name, at, offset, context);
             self.forget_saves(&name, at);
         }
+        self.follow_topic_names(&name, context);
         Ok(each)
     }
 
@@ -151,7 +154,6 @@ impl Groups {
         for partition in all {
             self.write(Record::Offset(Arc::clone(name), partition, Some(none.clone())));
         }
-        self.remember_name(at.topic, context.topics);
     }
 
     /// Deletes the saves of a share partition. The tombstone of the snapshot comes first, and ends them all.
@@ -174,8 +176,9 @@ impl Groups {
         let name = queue?;
         check_count(&name, call.steps.len())?;
         // The open of a topic that was created again may come before the tick that notices it.
-        if call.steps.iter().any(|(at, _)| !self.has_offset(&name, *at)) {
-            self.follow_replaced_topics(context);
+        let has_new_partition = call.steps.iter().any(|(at, _)| !self.has_offset(&name, *at));
+        if has_new_partition {
+            self.follow_topic_names(&name, context);
         }
         let (mut outcomes, mut opened_bytes) = (Vec::with_capacity(call.steps.len()), 0);
         for (at, step) in call.steps {
@@ -201,6 +204,9 @@ impl Groups {
                 }
             };
             outcomes.push(outcome.unwrap_or(StepOutcome::Refused));
+        }
+        if has_new_partition {
+            self.follow_topic_names(&name, context);
         }
         let is_full = self.save_bytes + context.save_bytes_elsewhere > self.options.save_bytes_max;
         Ok(QueueReply { outcomes, is_full })

@@ -19,6 +19,13 @@ pub enum Basis {
     Commit { offset: Offset, time: TimestampMs },
 }
 
+/// The first offset of a leader epoch, in the log that a queue has scanned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ScannedEpoch {
+    pub epoch: LeaderEpoch,
+    pub start: Offset,
+}
+
 /// The state of a share partition, or its changes since the previous save.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Save {
@@ -32,6 +39,8 @@ pub struct Save {
     pub start: Offset,
     /// The leader epoch of the record before the scanned end; without that record, the epoch of the sender.
     pub end_epoch: LeaderEpoch,
+    /// The epochs below the scanned end, the newest first. Only a snapshot has them; a new `end_epoch` needs a snapshot.
+    pub epochs: Vec<ScannedEpoch>,
     /// No lock lasts longer than this after the save was sent.
     pub lock_ms: u32,
     pub progress: QueueProgress,
@@ -125,6 +134,7 @@ encode_enum! {
 
 encode_struct! {
     Wire:
+    ScannedEpoch { epoch: LeaderEpoch, start: Offset }
     Save {
         id: u64,
         follows: Basis,
@@ -132,6 +142,7 @@ encode_struct! {
         slot: u8,
         start: Offset,
         end_epoch: LeaderEpoch,
+        epochs: Vec<ScannedEpoch>,
         lock_ms: u32,
         progress: QueueProgress,
         entries: Bytes,
@@ -144,6 +155,6 @@ encode_struct! {
 impl Save {
     /// Its approximate size, in memory and in a call.
     pub const fn bytes(&self) -> usize {
-        size_of::<Self>() + self.entries.len()
+        size_of::<Self>() + self.epochs.len() * size_of::<ScannedEpoch>() + self.entries.len()
     }
 }

@@ -105,7 +105,7 @@ impl Queue {
             let Some(tracked) = self.tracked_as(id) else { continue };
             match (outcome, &mut tracked.stage) {
                 (StepOutcome::Opened { state }, Stage::Opening) => {
-                    tracked.stage = Stage::Locating(state, Location::Unknown);
+                    tracked.stage = Stage::Locating(state, context.now, Location::Unknown);
                 }
                 (StepOutcome::Confirmed, Stage::Open(share)) => {
                     if let Some((tickets, term)) = share.confirm(is_full, context.now) {
@@ -183,10 +183,15 @@ impl Queue {
         self.tracked.clear();
     }
 
-    /// Opens a share partition whose stored state has arrived, once its first offset is known.
+    /// Opens a share partition whose stored state has arrived, once its settings and its first offset are known.
     pub(super) fn locate(&mut self, at: TopicPartition, log: LogFacts, context: &QueueContext<'_>) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
-        let Stage::Locating(opened, location) = &mut tracked.stage else { return };
+        let Stage::Locating(opened, arrived, location) = &mut tracked.stage else { return };
+        // A queue gets its settings before it is created, but they may reach this broker later. A later leader has them too,
+        // because its epoch follows them in the metadata. So only the open before the first save waits for the controller.
+        if opened.saves.is_empty() && context.settings_confirmed < Some(*arrived) {
+            return;
+        }
         let is_new = matches!(opened.basis, Basis::Commit { offset, .. } if offset < Offset::ZERO);
         let first = match (context.settings.offset_reset, *location) {
             (reset, _) if !is_new || reset == OffsetReset::Earliest => log.log_start,

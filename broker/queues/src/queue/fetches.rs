@@ -42,6 +42,7 @@ impl Queue {
             pending.fail_partitions(failed);
         }
         self.requests.fetching.insert(id);
+        self.requests.acquiring.extend((acquires > 0).then_some(id));
         if has_locks || self.requests.get(id).is_some_and(|pending| pending.is_brief) {
             self.requests.impatient.insert(id);
         }
@@ -53,6 +54,7 @@ impl Queue {
         if !self.requests.fetching.remove(&id) {
             return;
         }
+        self.requests.acquiring.remove(&id);
         self.requests.impatient.remove(&id);
         let Some(fetch) = self.requests.get(id).and_then(|it| it.fetch.as_ref()) else { return };
         for at in &fetch.partitions {
@@ -90,7 +92,7 @@ impl Queue {
         for acquires in [true, false] {
             let mut next = RequestId(0);
             while !offering.is_empty()
-                && let Some(&id) = self.requests.fetching.range(next..).next()
+                && let Some(id) = self.requests.next_fetch(next, acquires)
             {
                 next = RequestId(id.0 + 1);
                 self.serve_one(id, acquires, &mut offering, context);

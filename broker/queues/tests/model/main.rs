@@ -2,7 +2,7 @@
 //!
 //! A history has a tiny cache, few entries and few slots. Reads, calls and letters are late, lost and repeated. The shard is
 //! compacted, torn between two records and loaded again. Leaders are replaced and keep running. Retention, compaction and the
-//! loss of the log's tail remove records. The queue is reset, and its ordering is switched. `judge` sees only what workers
+//! loss of the log's tail remove records. The first leader gets the settings late. The queue is reset, and its ordering is switched. `judge` sees only what workers
 //! see. In the end the faults stop, and every record must get finished.
 #![allow(
     clippy::unwrap_used,
@@ -13,7 +13,10 @@
     reason = "tests fail by panicking"
 )]
 
+mod driver;
+mod elections;
 mod judge;
+mod limits;
 mod log;
 mod scripts;
 mod shard;

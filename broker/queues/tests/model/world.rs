@@ -53,6 +53,8 @@ struct World {
     is_faulty: bool,
     keys: u8,
     settings: GroupSettings,
+    /// Until this time, the first leader has the default settings, and metadata from before the creation of the queue.
+    settings_arrive: Monotonic,
     limits: Limits,
     /// The last one is the true leader.
     leaders: Vec<Leader>,
@@ -138,6 +140,7 @@ impl World {
             is_faulty: true,
             keys: random.choice([1, 2, 4, 8]).unwrap(),
             settings,
+            settings_arrive: Monotonic::from_ms(random.choice([0, 0, 2_000]).unwrap()),
             limits,
             leaders: vec![Leader { log: Log::new(), queue: Queue::new(GROUP.to_owned(), seed) }],
             shard: Shard::new(),
@@ -171,7 +174,16 @@ impl World {
     ) -> Option<T> {
         let (now, wall, limits) = (self.now, self.wall(), self.limits);
         let Leader { log, queue } = self.leaders.iter_mut().find(|it| it.log.epoch == epoch)?;
-        Some(act(queue, &QueueContext { now, wall, settings: &self.settings, limits, logs: log }))
+        let (settings, confirmed) = if epoch == LeaderEpoch::FIRST && now < self.settings_arrive {
+            (&GroupSettings::default(), Monotonic::ZERO)
+        } else {
+            (&self.settings, now)
+        };
+        let settings_confirmed = Some(confirmed);
+        Some(act(
+            queue,
+            &QueueContext { now, wall, settings, settings_confirmed, limits, logs: log },
+        ))
     }
 
     fn step(&mut self, actions: &[Action]) -> Result<(), String> {

@@ -12,6 +12,7 @@ use crate::api::{
     Call, Checked, Context, Failure, Guard, Hint, Operation, Resource, Services, Started, Verdict,
     Wait,
 };
+use crate::coordinator::Acquired;
 
 /// The time for saves after the wait for records. A client learns in time that its acknowledgements are unconfirmed.
 const SAVE_MAX: Duration = Duration::from_secs(10);
@@ -35,6 +36,8 @@ pub(crate) struct Received {
     /// The remaining time of the acquired and the renewed locks.
     pub(crate) lock: Duration,
     pub(crate) is_ready: bool,
+    /// Returns the records if the response cannot be sent.
+    pub(crate) acquired: Option<Acquired>,
 }
 
 impl Call for Receive {
@@ -94,8 +97,8 @@ impl Call for Receive {
                     () = services.stop.cancelled() => {}
                 }
             };
-            let response = begun.response(early_end).await?;
-            Ok(received(response, acknowledged, &services, &context))
+            let (response, acquired) = begun.response(early_end).await?;
+            Ok(Received { acquired, ..received(response, acknowledged, &services, &context) })
         })
     }
 }
@@ -106,7 +109,7 @@ fn limit(request: &mut Request, services: &Services, context: &Context) {
     let bytes_max =
         usize::try_from(services.config.limits.fetch_bytes_max.bytes()).unwrap_or(usize::MAX);
     let bytes_max = bytes_max.min(context.fetch_allowance.unwrap_or(usize::MAX));
-    // A response that does not fit is dropped, and its records lose an attempt. Other responses need room meanwhile.
+    // A response that does not fit is dropped, and its records are returned. Other responses need room meanwhile.
     let bytes_max = bytes_max.min((context.response_room / 8).max(BYTES_MIN));
     request.fetch.take_if(|fetch| fetch.records_max == 0 || bytes_max == 0);
     let mut wait = Duration::ZERO;
@@ -138,6 +141,7 @@ fn received(
         partitions: response.partitions.into_iter().map(permitted).collect(),
         lock: response.lock,
         is_ready: response.is_ready,
+        acquired: None,
     }
 }
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use thalweg_foundation::MutexExt;
-use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::ApiError;
-use thalweg_queues::{Member, Request, RequestId, Response};
+use thalweg_protocol::{ErrorCode, TopicPartition};
+use thalweg_queues::{Delivery, Member, Request, RequestId, Response};
 use tokio::sync::{mpsc, oneshot};
 
 use super::effects::Executor;
@@ -32,6 +32,13 @@ pub(crate) struct Begun {
     /// `None` once the response has arrived.
     worker: Option<mpsc::Sender<Message>>,
     response: oneshot::Receiver<Result<Response, ApiError>>,
+}
+
+/// The records that were acquired for a response, until that response is certain to be sent.
+#[derive(Debug)]
+pub(crate) struct Acquired {
+    worker: mpsc::Sender<Message>,
+    deliveries: Vec<(TopicPartition, Delivery)>,
 }
 
 impl Queues {
@@ -78,7 +85,7 @@ impl Begun {
     pub(crate) async fn response(
         mut self,
         early_end: impl Future<Output = ()>,
-    ) -> Result<Response, ApiError> {
+    ) -> Result<(Response, Option<Acquired>), ApiError> {
         let response = tokio::select! {
             biased;
             response = &mut self.response => response,
@@ -87,10 +94,15 @@ impl Begun {
                 (&mut self.response).await
             }
         };
-        self.worker = None;
+        let worker = self.worker.take();
         let restarted =
             || ApiError::new(ErrorCode::OutcomeUnknown, "the queue was restarted; retry");
-        response.unwrap_or_else(|_| Err(restarted()))
+        let response = response.unwrap_or_else(|_| Err(restarted()))?;
+        let partitions = response.partitions.iter();
+        let deliveries: Vec<_> =
+            partitions.filter_map(|(at, it)| Some((*at, it.as_ref().ok()?.clone()))).collect();
+        let worker = worker.filter(|_| !deliveries.is_empty());
+        Ok((response, worker.map(|worker| Acquired { worker, deliveries })))
     }
 
     /// If the message is lost, the request ends at its deadline.
@@ -98,6 +110,13 @@ impl Begun {
         if let Some(worker) = &self.worker {
             drop(worker.try_send(message));
         }
+    }
+}
+
+impl Acquired {
+    /// Returns the records, without counting their attempts. If the queue is overloaded, their locks expire instead.
+    pub(crate) fn give_back(self) {
+        drop(self.worker.try_send(Message::Unsent(self.deliveries)));
     }
 }
 

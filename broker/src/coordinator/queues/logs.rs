@@ -63,13 +63,14 @@ pub fn read_for_queue(
     read: Read,
 ) -> Result<(Bytes, Vec<AbortedTransaction>), ApiError> {
     let request = read_request(id.leader_epoch, read.isolation, read.from, read.bytes_max);
-    let fetched = table.ask(id.at, |partition| partition.fetch(&request));
-    let mut fetched = fetched.map_err(|error| api_error(&error))?;
-    let aborted = std::mem::take(&mut fetched.aborted);
-    // The records lie in a map, which only the kernel may touch.
-    let copied = fetched.into_records().to_bytes();
-    let batches = copied.map_err(|error| ApiError::new(error.code(), error.to_string()))?;
-    Ok((batches, aborted))
+    let copy = |partition: &Arc<Partition>| {
+        let mut fetched = partition.fetch(&request)?;
+        let aborted = std::mem::take(&mut fetched.aborted);
+        // The records lie in a map, which only the kernel may touch.
+        let failed = |error| PartitionError::Read { name: partition.to_string(), error };
+        Ok((fetched.into_records().to_bytes().map_err(failed)?, aborted))
+    };
+    table.ask(id.at, copy).map_err(|error| api_error(&error))
 }
 
 /// A request without bytes reads nothing, and so never waits for the disk.

@@ -8,5 +8,5 @@ mod handle;
 mod logs;
 mod worker;
 
-pub(crate) use handle::Queues;
+pub(crate) use handle::{Acquired, Queues};
 pub use logs::{LedLogs, read_for_queue};

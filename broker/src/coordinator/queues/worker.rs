@@ -14,7 +14,8 @@ use thalweg_groups::QueueReply;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_queues::{
-    Chunk, Effect, Limits, Member, Queue, QueueContext, Request, RequestId, Response, ShareId,
+    Chunk, Delivery, Effect, Limits, Member, Queue, QueueContext, Request, RequestId, Response,
+    ShareId,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -37,6 +38,7 @@ pub(super) enum Message {
     Request(RequestId, Request, Reply),
     EndWait(RequestId),
     Abandon(RequestId),
+    Unsent(Vec<(TopicPartition, Delivery)>),
     LoseSession(Member),
 }
 
@@ -147,6 +149,9 @@ impl Worker {
     ) -> Result<Option<Duration>, Violation> {
         let workers = Arc::clone(&self.workers);
         let options = workers.executor.options();
+        // Both times are read first, so that the image is at least as new.
+        let now = options.clock.now();
+        let confirmed = options.lease.as_ref().map_or(Some(now), |lease| lease.confirmed());
         let image = options.metadata.image();
         if self.settings.0 != Some(image.index()) {
             let settings = GroupSettings::of(image.group_configs().of(&self.group));
@@ -155,9 +160,11 @@ impl Worker {
         let (settings, shares) =
             (Arc::clone(&self.settings.1), workers.shares.load(Ordering::Relaxed));
         let context = QueueContext {
-            now: options.clock.now(),
+            now,
             wall: options.clock.wall(),
             settings: &settings,
+            // A single broker sends no heartbeats, and no other broker changes its metadata.
+            settings_confirmed: if image.brokers().len() == 1 { Some(now) } else { confirmed },
             limits: Limits::of_each(shares, workers.memory_bytes, workers.letter_bytes_max),
             logs: &LedLogs {
                 table: &options.table,
@@ -187,6 +194,11 @@ impl Worker {
             Message::Abandon(id) => {
                 self.replies.remove(&id);
                 self.queue.abandon(id);
+            }
+            Message::Unsent(deliveries) => {
+                for (at, delivery) in deliveries {
+                    self.queue.on_unsent(at, &delivery);
+                }
             }
             Message::LoseSession(member) => self.queue.lose_session(&member, context),
         }

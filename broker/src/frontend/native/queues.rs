@@ -61,7 +61,7 @@ fn received(received: Received) -> Reply<native::ReceiveResponse> {
         is_ready: received.is_ready,
     };
     let bytes = response.partitions.iter().map(|partition| partition.records.len()).sum();
-    Reply::new(codes, response).with_read_bytes(bytes)
+    Reply::new(codes, response).with_read_bytes(bytes).with_acquired(received.acquired)
 }
 
 impl Translate for native::QueueHeartbeatRequest {

@@ -24,6 +24,9 @@ pub(super) fn fit_within(
         Ok(memory) => return Ok((response, memory)),
         Err(failure) => failure,
     };
+    if let Some(acquired) = response.acquired {
+        acquired.give_back();
+    }
     let Some(errors) = errors else { return Err(Closed::NoMemory(failure.message)) };
     let mut refusal = errors.encode(failure);
     refusal.error_codes.splice(..0, response.error_codes);

@@ -4,8 +4,13 @@ use thalweg_broker::config::AccessMode;
 use thalweg_protocol::access::Operation::{AlterConfigs, Read, Write};
 use thalweg_protocol::access::ResourceKind::{Group, Topic};
 use thalweg_protocol::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};
+use thalweg_protocol::kafka::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterSharePartition, AlterShareTopic,
+};
+use thalweg_protocol::kafka::share_acknowledge::{SharePartition, ShareTopic};
+use thalweg_protocol::kafka::share_fetch::ShareFetchRequest;
 use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest, ConfigChange};
-use thalweg_protocol::{ErrorCode, Offset};
+use thalweg_protocol::{ErrorCode, Offset, TopicId, kafka};
 
 use super::setup::{FIRST, Setup, allow, commit, create, init};
 
@@ -101,22 +106,77 @@ async fn dead_letters_need_rights_and_are_audited() {
     );
 }
 
+/// The requests that may add a topic to a queue.
+#[derive(Clone, Copy, Debug)]
+enum Adding {
+    Create,
+    Reset,
+    KafkaReset,
+    KafkaFetch,
+}
+
+impl Adding {
+    /// Sends the request as the user, for the queue `workers`. Returns whether the request has succeeded.
+    async fn succeeds(self, setup: &mut Setup, name: &str, topic: TopicId) -> bool {
+        let group = "workers".to_owned();
+        match self {
+            Self::Create | Self::Reset => {
+                let (is_reset, topics) = (matches!(self, Self::Reset), commit("", topic, 0).topics);
+                let started = setup
+                    .native
+                    .native(&native::StartQueueRequest { group, is_reset, topics })
+                    .await;
+                started.map_err(|it| assert_eq!(it.code, ErrorCode::NotAuthorized)).is_ok()
+            }
+            Self::KafkaReset => {
+                let partition =
+                    AlterSharePartition { partition_index: FIRST, start_offset: Offset::ZERO };
+                let topics = vec![AlterShareTopic {
+                    topic_name: name.to_owned(),
+                    partitions: vec![partition],
+                }];
+                let request = AlterShareGroupOffsetsRequest { group_id: group, topics };
+                setup.kafka.kafka(0, &request).await.error_code == kafka::ErrorCode::NONE
+            }
+            Self::KafkaFetch => {
+                let partition =
+                    SharePartition { partition_index: FIRST, acknowledgement_batches: Vec::new() };
+                let request = ShareFetchRequest {
+                    group_id: Some(group),
+                    member_id: Some("m".to_owned()),
+                    share_session_epoch: 0,
+                    max_wait_ms: 20_000,
+                    max_records: 1,
+                    topics: vec![ShareTopic { topic_id: topic, partitions: vec![partition] }],
+                    ..Default::default()
+                };
+                let response = setup.kafka.kafka(2, &request).await;
+                !response.responses[0].partitions[0].records.is_empty()
+            }
+        }
+    }
+}
+
 #[tokio::test]
 async fn topic_joins_a_copying_queue_only_by_a_writer_of_the_copies() {
     let mut setup = Setup::start(AccessMode::Enforce).await;
-    let topic = setup.topic("orders").await;
-    let (group, topics) = ("workers".to_owned(), commit("workers", topic, 0).topics);
     let changes = vec![
         setting("errors.deadletterqueue.topic.name", Some("dead")),
         setting("errors.deadletterqueue.copy.record.enable", Some("true")),
+        setting("share.auto.offset.reset", Some("earliest")),
     ];
-    let request = native::GroupSettingsRequest { group: group.clone(), changes };
+    let request = native::GroupSettingsRequest { group: "workers".to_owned(), changes };
     setup.admin.native(&request).await.unwrap();
-    let request = native::StartQueueRequest { group, is_reset: false, topics };
-    for (writable, expected) in [("own", Some(ErrorCode::NotAuthorized)), ("dead", None)] {
-        let (group, topic) = (allow(Read, Group, "workers"), allow(Read, Topic, "orders"));
-        setup.set_acls([group, topic, allow(Write, Topic, writable)]).await;
-        assert_eq!(setup.native.native(&request).await.err().map(|it| it.code), expected);
+    for adding in [Adding::Create, Adding::Reset, Adding::KafkaReset, Adding::KafkaFetch] {
+        let name = format!("{adding:?}");
+        let topic = setup.topic(&name).await;
+        // A reset in a topic that the queue has already needs no right on the dead letters.
+        let again = matches!(adding, Adding::Reset | Adding::KafkaReset).then_some(("own", true));
+        for (writable, expected) in [("own", false), ("dead", true)].into_iter().chain(again) {
+            let rights = [allow(Read, Group, "workers"), allow(Read, Topic, &name)];
+            setup.set_acls(rights.into_iter().chain([allow(Write, Topic, writable)])).await;
+            assert_eq!(adding.succeeds(&mut setup, &name, topic).await, expected, "{adding:?}");
+        }
     }
 }
 

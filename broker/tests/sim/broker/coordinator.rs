@@ -43,6 +43,8 @@ pub struct Surroundings {
     pub now: Monotonic,
     pub wall: TimestampMs,
     pub has_current_metadata: bool,
+    /// The latest time at which the image is known to have been complete.
+    pub metadata_confirmed: Option<Monotonic>,
 }
 
 impl Surroundings {

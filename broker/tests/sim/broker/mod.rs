@@ -29,7 +29,7 @@
 //! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would accept a write.
 //! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that relies on the order of
 //!   connections if the request is older than the load of its shard.
-//! - A queue steps at every event of its broker, and keeps its settings. It has no share sessions and no heartbeats.
+//! - A queue steps at every event of its broker. It has no share sessions and no heartbeats.
 
 mod balancing;
 mod calls;

@@ -280,6 +280,7 @@ impl Process {
         image.topic_named(OFFSETS_TOPIC)?;
         Some(Surroundings {
             table: Arc::clone(&self.replicas.as_ref()?.table),
+            metadata_confirmed: self.membership.lease.confirmed(image.index()),
             topics: ImageTopics(image),
             now,
             wall: self.clock.wall(),

@@ -24,7 +24,7 @@ use super::process::ProcessContext;
 use super::shard::Requester;
 use crate::machine::{EPOCH_MS, node_of};
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing};
-use crate::queues::{GROUP, LETTERS};
+use crate::queues::GROUP;
 use crate::scenario::TOPIC;
 use crate::totals::{Occurrence, Totals};
 use crate::transactions::{Body, Call, Reply};
@@ -62,7 +62,7 @@ struct Awaited {
 #[derive(Debug, Default)]
 pub struct QueueDriver {
     /// `None` until the first request.
-    running: Option<(Queue, GroupSettings)>,
+    running: Option<Queue>,
     inputs: Vec<Input>,
     requesters: BTreeMap<RequestId, Requester>,
     /// All requests so far. The network may deliver a request twice, which no real connection does.
@@ -130,26 +130,23 @@ impl QueueDriver {
 
     /// Does all work that is due.
     pub fn run(&mut self, broker: &Surroundings, context: &mut ProcessContext<'_>) {
-        // The settings of the queue precede its dead-letter topic in the metadata.
         let (image, now) = (broker.image(), context.now);
-        let Some(limits) = context.queue_limits.filter(|_| image.topic_named(LETTERS).is_some())
-        else {
-            return;
-        };
+        let Some(limits) = context.queue_limits else { return };
         self.confirm_letters(context);
         self.give_up(|call| {
             call.until <= now || image.partition(call.at).is_none_or(|it| it.leader != call.leader)
         });
         if self.running.is_none() && !self.inputs.is_empty() {
-            let settings = GroupSettings::of(image.group_configs().of(GROUP));
-            self.running = Some((Queue::new(GROUP.to_owned(), context.rng.u64(..)), settings));
+            self.running = Some(Queue::new(GROUP.to_owned(), context.rng.u64(..)));
         }
-        let Some((mut queue, settings)) = self.running.take() else { return };
+        let Some(mut queue) = self.running.take() else { return };
+        let settings = GroupSettings::of(image.group_configs().of(GROUP));
         let logs = LedLogs { table: &broker.table, image, isolation: settings.isolation() };
         let state = QueueContext {
             now: broker.now,
             wall: broker.wall,
             settings: &settings,
+            settings_confirmed: broker.metadata_confirmed,
             limits,
             logs: &logs,
         };
@@ -170,7 +167,7 @@ impl QueueDriver {
         context.totals.note(Occurrence::DeletedJob, tally.lost);
         context.totals.note(Occurrence::PausedScan, tally.paused_scans);
         context.totals.note(Occurrence::Rescan, (tally.rescanned_bytes > 0).into());
-        self.running = Some((queue, settings));
+        self.running = Some(queue);
     }
 
     fn confirm_letters(&mut self, context: &mut ProcessContext<'_>) {

@@ -14,6 +14,7 @@ mod defects;
 mod described;
 mod limits;
 mod network;
+mod queues;
 mod records;
 pub mod rules;
 pub mod sim;

@@ -7,8 +7,9 @@ use bytes::Bytes;
 use thalweg_base::QueueProgress;
 use thalweg_groups::{
     Basis, ClientInfo, CommittedOffset, Current, Ending, GroupKind, LastMarker, MemberProtocol,
-    Open, Outcome, PendingOffset, Record, RecordError, Save, StoredAssignment, StoredClassicMember,
-    StoredGeneration, StoredGroup, StoredMember, StoredTransaction, Subscription, shard_of,
+    Open, Outcome, PendingOffset, Record, RecordError, Save, ScannedEpoch, StoredAssignment,
+    StoredClassicMember, StoredGeneration, StoredGroup, StoredMember, StoredTransaction,
+    Subscription, shard_of,
 };
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{
@@ -61,10 +62,13 @@ fn every_kind() -> Vec<(&'static str, Record)> {
         ("snapshot", Record::Save(group(), at(topic, 3), 0, Some(a_save(0, commit)))),
         ("delta", Record::Save(group(), at(topic, 3), 1, Some(a_save(1, Basis::Save { id: 6 })))),
         ("save_gone", Record::Save(group(), at(topic, 3), 1, None)),
+        ("queue_topic", Record::QueueTopic(group(), "jobs".into(), Some(topic))),
+        ("queue_topic_gone", Record::QueueTopic(group(), "jobs".into(), None)),
     ]
 }
 
 fn a_save(slot: u8, follows: Basis) -> Save {
+    let epoch = ScannedEpoch { epoch: LeaderEpoch::new(1), start: Offset::new(7) };
     Save {
         id: 6 + u64::from(slot),
         follows,
@@ -72,6 +76,7 @@ fn a_save(slot: u8, follows: Basis) -> Save {
         slot,
         start: Offset::new(41),
         end_epoch: LeaderEpoch::new(1),
+        epochs: Vec::from_iter((slot == 0).then_some(epoch)),
         lock_ms: 30_000,
         progress: QueueProgress { locked: 1, waiting: 3, ..QueueProgress::at(Offset::new(45)) },
         entries: Bytes::from_static(&[0, 0, 0, 0, 0, 0, 0, 41, 3, 0, 1]),

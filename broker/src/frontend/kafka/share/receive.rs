@@ -125,7 +125,7 @@ impl Asked {
         let acknowledged: Vec<_> =
             call.request.acknowledgements.iter().map(|(at, _)| *at).collect();
         context.begin(call, move |result| {
-            let received = match result {
+            let mut received = match result {
                 Ok(received) => received,
                 // Clients would give up their session, or throw. They fetch again after an empty response.
                 Err(failure) if failure.code.is_retriable() => {
@@ -144,11 +144,12 @@ impl Asked {
                     return Reply::new(vec![failure.code], message(answer));
                 }
             };
+            let acquired = received.acquired.take();
             let (answer, codes) =
                 entries.answer(received, |leaders| leaders.endpoints(&view, &listener));
             let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
             let bytes = partitions.map(|partition| partition.records.len()).sum();
-            Reply::new(codes, message(answer)).with_read_bytes(bytes)
+            Reply::new(codes, message(answer)).with_read_bytes(bytes).with_acquired(acquired)
         })
     }
 

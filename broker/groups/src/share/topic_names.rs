@@ -1,0 +1,86 @@
+//! The names of the topics of a queue.
+//!
+//! A topic that is deleted and created again stays in its queues, and begins at offset 0. Offsets belong to a topic id, and the
+//! metadata forgets the name of a deleted topic. So a queue stores the names, which outlast a load and the old offsets.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use thalweg_protocol::{Offset, PartitionIndex, TopicId, TopicPartition};
+
+use crate::options::{GroupContext, TopicFacts};
+use crate::record::{Name, Record};
+use crate::request::CommittedOffset;
+use crate::state::Groups;
+
+impl Groups {
+    /// Calls [`Self::follow_topic_names`] for each queue.
+    pub(crate) fn follow_all_topic_names(&mut self, context: &GroupContext<'_>) {
+        let queues = self.groups.iter().filter(|(_, group)| group.is_queue());
+        // Sort them, so that equal histories write equal records.
+        for name in queues.map(|(name, _)| Arc::clone(name)).collect::<BTreeSet<_>>() {
+            self.follow_topic_names(&name, context);
+        }
+    }
+
+    /// Continues with the topics that have replaced deleted ones, and stores the names of the queue's topics. Does nothing for
+    /// another group.
+    ///
+    /// The name of a deleted topic stays as long as the metadata remembers the deletion, which limits the number of such names.
+    pub(crate) fn follow_topic_names(&mut self, name: &Name, context: &GroupContext<'_>) {
+        let Some(queue) = self.groups.get(name).filter(|group| group.is_queue()) else { return };
+        let (topics, mut stored) = (context.topics, queue.topic_names.clone());
+        let with_offsets: BTreeSet<_> = queue.offsets.keys().map(|at| at.topic).collect();
+        for (topic, id) in stored.clone() {
+            let is_deleted = topics.was_deleted(id);
+            if let Some(newer) = topics.named(&topic).filter(|_| is_deleted) {
+                self.replace_topic(name, id, newer, context);
+                self.write(Record::QueueTopic(
+                    Arc::clone(name),
+                    Arc::clone(&topic),
+                    Some(newer.id),
+                ));
+                stored.insert(topic, newer.id);
+            } else if !is_deleted && !with_offsets.contains(&id) {
+                stored.remove(&topic);
+                self.write(Record::QueueTopic(Arc::clone(name), topic, None));
+            }
+        }
+        for id in with_offsets {
+            if let Some(topic) = topics.name_of(id).filter(|topic| !stored.contains_key(*topic)) {
+                self.write(Record::QueueTopic(Arc::clone(name), topic.into(), Some(id)));
+            }
+        }
+    }
+
+    /// A queue must not skip the records that arrive before a leader opens the new partitions, so they start at 0.
+    fn replace_topic(
+        &mut self,
+        name: &Name,
+        old: TopicId,
+        newer: TopicFacts,
+        context: &GroupContext<'_>,
+    ) {
+        let Some(queue) = self.groups.get(name) else { return };
+        let gone: BTreeSet<_> =
+            queue.offsets.keys().filter(|at| at.topic == old).copied().collect();
+        let partition = |index| TopicPartition::new(newer.id, PartitionIndex::new(index));
+        let all = (0..).take(newer.partitions).map(partition);
+        for at in all.filter(|at| !queue.offsets.contains_key(at)).collect::<Vec<_>>() {
+            let (offset, commit_time) = (Offset::ZERO, context.wall);
+            let first = CommittedOffset { offset, commit_time, ..CommittedOffset::NONE };
+            self.write(Record::Offset(Arc::clone(name), at, Some(first)));
+        }
+        for at in gone {
+            self.forget_offset(name, at);
+        }
+    }
+
+    /// Deletes the names of a queue that ends.
+    pub(crate) fn forget_topic_names(&mut self, name: &Name) {
+        let stored = self.groups.get(name).map(|group| group.topic_names.clone());
+        for topic in stored.unwrap_or_default().into_keys() {
+            self.write(Record::QueueTopic(Arc::clone(name), topic, None));
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! The shard's side of queues: topics that are created again, and the memory for saves.
+
+use bytes::Bytes;
+use thalweg_base::QueueProgress;
+use thalweg_groups::{
+    Answer, Basis, Commit, CommitItem, DeleteOffsets, GroupContext, GroupOptions, QueueCall,
+    QueueReply, QueueStart, Record, Request, Save, ShareStep, StepOutcome,
+};
+use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
+
+use super::rules::Tester;
+use super::sim::with_context;
+use super::world::at;
+
+const OPEN: ShareStep = ShareStep::Open { leader_epoch: LeaderEpoch::FIRST, may_add_topic: false };
+
+type Event = (&'static str, fn(&mut Tester));
+
+/// Everything that may happen in a shard between the deletion of a topic and the next open.
+const EVENTS: [Event; 5] = [
+    ("nothing", |_| {}),
+    ("a tick", Tester::look),
+    ("a load", Tester::reload),
+    ("a compaction and a load", |tester| {
+        tester.state = tester.log.load(&tester.options, true);
+        let round = with_context(&tester.world, tester.now, |it| tester.state.loaded(it));
+        tester.log.append(&round.records);
+    }),
+    ("the expiry of offsets", |tester| {
+        tester.clean();
+        tester.wait(120_000);
+        tester.clean();
+    }),
+];
+
+/// Creates the topic `t` with one partition, and the queue `g` at its offset 5.
+fn create_queue(tester: &mut Tester) -> TopicId {
+    let topic = tester.topic("t", 1);
+    let item = CommitItem {
+        partition: at(topic, 0),
+        offset: Offset::new(5),
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        metadata: String::new(),
+    };
+    let commit = Commit {
+        group: "g".to_owned(),
+        member: String::new(),
+        instance: None,
+        epoch: MemberEpoch::NONE,
+        is_strict: true,
+        items: vec![item],
+    };
+    tester.ask(Request::StartQueue(commit, QueueStart::Create)).unwrap();
+    topic
+}
+
+fn call(partition: TopicPartition, step: ShareStep) -> Request {
+    Request::Queue(QueueCall { group: "g".to_owned(), steps: vec![(partition, step)] })
+}
+
+fn reply(answer: Answer) -> QueueReply {
+    let Answer::Queue(reply) = answer else { panic!("{answer:?}") };
+    reply
+}
+
+/// `None` if the topic does not belong to the queue.
+fn open(tester: &mut Tester, partition: TopicPartition) -> Option<Basis> {
+    match reply(tester.ask(call(partition, OPEN)).unwrap()).outcomes.remove(0) {
+        StepOutcome::Opened { state } => Some(state.basis),
+        StepOutcome::ForeignTopic => None,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn topic_that_is_created_again_starts_at_its_first_record() {
+    for (before, between, after) in
+        EVENTS.into_iter().flat_map(|a| EVENTS.map(|b| EVENTS.map(|c| (a, b, c)))).flatten()
+    {
+        let mut tester = Tester::new();
+        create_queue(&mut tester);
+        for partitions in [3, 2] {
+            tester.world.delete("t");
+            before.1(&mut tester);
+            between.1(&mut tester);
+            let topic = tester.topic("t", partitions);
+            after.1(&mut tester);
+            let basis = open(&mut tester, at(topic, partitions - 1));
+            let events = [before.0, between.0, after.0];
+            assert!(
+                matches!(basis, Some(Basis::Commit { offset: Offset::ZERO, .. })),
+                "{events:?}"
+            );
+            assert_eq!(
+                tester.ask(Request::Topics("g".to_owned())),
+                Ok(Answer::Topics(vec![topic]))
+            );
+        }
+    }
+}
+
+#[test]
+fn workers_learn_of_the_new_topic_without_an_open() {
+    for (event, happen) in &EVENTS[1..] {
+        let mut tester = Tester::new();
+        create_queue(&mut tester);
+        tester.world.delete("t");
+        tester.reload();
+        let topic = tester.topic("t", 1);
+        happen(&mut tester);
+        assert_eq!(tester.committed(at(topic, 0)).offset, Offset::ZERO, "{event}");
+    }
+}
+
+#[test]
+fn topic_that_has_left_the_queue_does_not_come_back() {
+    for (event, happen) in EVENTS {
+        let mut tester = Tester::new();
+        let partitions = vec![at(create_queue(&mut tester), 0)];
+        tester
+            .ask(Request::DeleteOffsets(DeleteOffsets { group: "g".to_owned(), partitions }))
+            .unwrap();
+        tester.world.delete("t");
+        let topic = tester.topic("t", 1);
+        happen(&mut tester);
+        assert_eq!(open(&mut tester, at(topic, 0)), None, "{event}");
+    }
+}
+
+#[test]
+fn deleted_queue_leaves_no_record() {
+    let mut tester = Tester::new();
+    create_queue(&mut tester);
+    assert!(tester.state.stored().iter().any(|it| matches!(it, Record::QueueTopic(..))));
+    tester.ask(Request::Delete("g".to_owned())).unwrap();
+    assert_eq!(tester.log.load(&tester.options, true).stored(), []);
+}
+
+#[test]
+fn saves_of_all_shards_share_their_memory() {
+    let mut tester =
+        Tester::with(GroupOptions { save_bytes_max: 1_000, ..GroupOptions::default() });
+    let partition = at(create_queue(&mut tester), 0);
+    let cases = [(0, 0, false), (1_000, 0, true), (0, 1_000, true), (100, 100, false)];
+    for (id, (bytes, save_bytes_elsewhere, is_full)) in (0..).zip(cases) {
+        let save = Save {
+            id,
+            follows: open(&mut tester, partition).unwrap(),
+            leader_epoch: LeaderEpoch::FIRST,
+            slot: 0,
+            start: Offset::new(5),
+            end_epoch: LeaderEpoch::FIRST,
+            epochs: Vec::new(),
+            lock_ms: 0,
+            progress: QueueProgress::at(Offset::new(5)),
+            entries: Bytes::from(vec![0; bytes]),
+        };
+        let requests = vec![call(partition, ShareStep::Save { save })];
+        let mut round = with_context(&tester.world, tester.now, |context| {
+            tester.state.round(requests, &GroupContext { save_bytes_elsewhere, ..*context })
+        });
+        let expected = QueueReply { outcomes: vec![StepOutcome::Confirmed], is_full };
+        assert_eq!(reply(round.answers.remove(0).unwrap()), expected);
+    }
+}

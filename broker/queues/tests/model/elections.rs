@@ -1,0 +1,64 @@
+//! Leaders whose log or whose settings differ from those that the queue has had.
+
+use std::time::Duration;
+
+use thalweg_protocol::LeaderEpoch;
+use thalweg_queues::Queue;
+
+use crate::driver::Script;
+use crate::log::{Log, Record};
+use crate::shard::GROUP;
+
+/// Any earlier log may come back. The queue must deliver exactly the records that differ from the log that it has finished.
+#[test]
+fn unclean_elections_deliver_exactly_the_replaced_records() {
+    let mut revivals = 0;
+    for seed in 0..200 {
+        let (mut random, mut script) = (fastrand::Rng::with_seed(seed), Script::new());
+        let (mut logs, mut finished, mut name) = (vec![Log::new()], Vec::new(), 0);
+        for epoch in 1..10 {
+            let mut log = logs[random.usize(..logs.len())].clone();
+            log.lose_tail(random.usize(..2));
+            log.epoch = LeaderEpoch::new(epoch);
+            let kept = log.records().count();
+            for _ in 0..random.u8(1..4) {
+                name += 1;
+                log.append(vec![Record { name, key: None, due: None }]);
+            }
+            logs.push(log.clone());
+            // Some leaders see no worker.
+            if random.u8(..3) == 0 {
+                continue;
+            }
+            let records: Vec<_> = log.records().collect();
+            let common = records.iter().zip(&finished).take_while(|(a, b)| a == b).count();
+            revivals += usize::from(common < kept.min(finished.len()));
+            (script.log, script.queue) = (log, Queue::new(GROUP.to_owned(), random.u64(..)));
+            let receipts = script.take(100, 1 << 20);
+            let delivered: Vec<_> = receipts.iter().map(|it| it.offset.get()).collect();
+            let expected: Vec<_> = records[common..].iter().map(|it| it.0).collect();
+            assert_eq!(delivered, expected, "seed {seed}, epoch {epoch}");
+            script.accept(&receipts);
+            finished = records;
+        }
+    }
+    assert!(revivals > 100, "{revivals}");
+}
+
+#[test]
+fn first_open_waits_for_settings_that_are_newer_than_the_queue() {
+    for lag in [None, Some(Duration::from_millis(1))] {
+        let mut script = Script::new();
+        script.log.append(vec![Record { name: 1, key: Some(0), due: None }; 2]);
+        script.settings_lag = lag;
+        assert_eq!(script.take(2, 1 << 20), []);
+        (script.settings.orders_by_key, script.settings_lag) = (true, Some(Duration::ZERO));
+        let first = script.take(2, 1 << 20);
+        assert_eq!(first.len(), 1);
+        script.accept(&first);
+
+        // With a save, the queue works without the controller.
+        (script.queue, script.settings_lag) = (Queue::new(GROUP.to_owned(), 1), lag);
+        assert_eq!(script.take(2, 1 << 20).len(), 1);
+    }
+}

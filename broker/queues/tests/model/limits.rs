@@ -1,0 +1,63 @@
+//! The limits on responses, on batches that are read ahead, and on entries while the shard's memory is full.
+
+use std::time::Duration;
+
+use thalweg_protocol::Offset;
+
+use crate::driver::Script;
+
+#[test]
+fn response_keeps_its_size_but_has_a_record() {
+    for bytes_max in [1, 200, 1_000] {
+        let mut script = Script::new();
+        (0..10).for_each(|_| script.append(10));
+        script.fetch(None, 100, bytes_max);
+        script.run(true);
+        let bytes = script.deliveries[0].records.len();
+        if bytes_max == 1 {
+            assert_eq!(script.take_receipts().len(), 1);
+        } else {
+            assert!((bytes_max / 2..=bytes_max).contains(&bytes), "{bytes} of {bytes_max}");
+        }
+    }
+}
+
+/// The next read shows from which offset on the batches were dropped.
+#[test]
+fn batches_beyond_the_limit_are_read_again() {
+    for (bytes_max, idle_seconds, next_read) in
+        [(1 << 20, 2, None), (1, 0, Some(10)), (1, 2, Some(1))]
+    {
+        let mut script = Script::new();
+        (0..10).for_each(|_| script.append(10));
+        // The limits fall after the first read, as they do when the broker opens further share partitions.
+        script.fetch(None, 1, 1 << 20);
+        while script.reads.is_empty() {
+            script.answer();
+            script.run(false);
+        }
+        (script.limits.cache_bytes_max, script.limits.read_bytes_max) = (bytes_max, bytes_max);
+        script.run(true);
+        script.now = script.now.plus(Duration::from_secs(idle_seconds));
+        script.run(true);
+        script.limits.cache_bytes_max = 1 << 20;
+        assert_eq!(script.take_receipts().len(), 1);
+        assert!(!script.take(20, 1 << 20).is_empty());
+        assert_eq!(script.reads.get(1).copied(), next_read.map(Offset::new), "{bytes_max} bytes");
+    }
+}
+
+#[test]
+fn full_shard_pauses_the_scan() {
+    let mut script = Script::new();
+    script.is_shard_full = true;
+    assert_eq!(script.take(1, 1 << 20), []);
+    script.append(150);
+    assert_eq!(script.take(150, 1 << 20).len(), 100);
+    assert_eq!(script.take(150, 1 << 20), []);
+    assert_eq!(script.queue.take_tally().paused_scans, 1);
+
+    // The next comparison with the shard ends the pause.
+    (script.is_shard_full, script.now) = (false, script.now.plus(Duration::from_secs(1)));
+    assert_eq!(script.take(150, 1 << 20).len(), 50);
+}
