@@ -15,6 +15,7 @@ mod counters;
 mod curve;
 mod errors;
 mod figure;
+mod figures_report;
 mod folder;
 mod groups;
 mod http_port;

@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use clap::Args;
-use serde::Serialize;
 use thalweg_client::{Client, NewTopic, Producer, Record, TransactionalProducer};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
-use super::figure::{Figure, show_figures};
+use super::figure::Figure;
+use super::figures_report::{Report, run_and_print};
 use super::folder::folder;
 use super::latency::Latencies;
 use super::machine::Machine;
@@ -22,8 +22,6 @@ use super::plan::Durability;
 use super::progress::Progress;
 use super::target::{Target, TargetArgs};
 use crate::console::Console;
-use crate::runtime::runtime;
-use crate::signals::until_interrupted;
 
 const PARTITIONS: i32 = 2;
 
@@ -66,29 +64,12 @@ pub(crate) struct TransactionsArgs {
     commit_interval: Duration,
 }
 
-#[derive(Debug, Serialize)]
-struct Report {
-    workload: &'static str,
-    figures: Vec<Figure>,
-    machine: Machine,
-}
-
 impl TransactionsArgs {
     pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
         if self.duration.is_zero() {
             return Err(Failure::usage("--duration 0: expected a longer time, such as 3s"));
         }
-        let progress = Progress::new(console.errors_are_terminal());
-        let runtime = runtime()?;
-        let result = runtime.block_on(until_interrupted(self.report(&progress)));
-        progress.finish();
-        runtime.shutdown_background();
-        let report = result?;
-        if console.is_json() {
-            console.json(&report)
-        } else {
-            Ok(show_figures(console, &report.figures, &report.machine)?)
-        }
+        run_and_print(console, async |progress| self.report(progress).await)
     }
 
     async fn report(&self, progress: &Progress) -> Result<Report, Failure> {

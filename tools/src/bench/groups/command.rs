@@ -1,9 +1,8 @@
 //! Runs the measurements of `thalweg bench groups`, and prints its report.
 
-use serde::Serialize;
 use thalweg_operations::failure::Failure;
 
-use super::super::figure::{Figure, show_figures};
+use super::super::figures_report::{Report, run_and_print};
 use super::super::folder::folder;
 use super::super::machine::Machine;
 use super::super::plan::Durability;
@@ -11,29 +10,10 @@ use super::super::progress::Progress;
 use super::options::{GroupsArgs, Question};
 use super::{commits, heartbeats, joining, loading, stall};
 use crate::console::Console;
-use crate::runtime::runtime;
-use crate::signals::until_interrupted;
-
-#[derive(Debug, Serialize)]
-struct Report {
-    workload: &'static str,
-    figures: Vec<Figure>,
-    machine: Machine,
-}
 
 impl GroupsArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let progress = Progress::new(console.errors_are_terminal());
-        let runtime = runtime()?;
-        let result = runtime.block_on(until_interrupted(self.measure(&progress)));
-        progress.finish();
-        runtime.shutdown_background();
-        let report = result?;
-        if console.is_json() {
-            console.json(&report)
-        } else {
-            Ok(show_figures(console, &report.figures, &report.machine)?)
-        }
+        run_and_print(console, async |progress| self.measure(progress).await)
     }
 
     async fn measure(&self, progress: &Progress) -> Result<Report, Failure> {

@@ -1,9 +1,9 @@
 //! Runs the measurements of `thalweg bench queue`, and prints its report.
 
-use serde::Serialize;
 use thalweg_operations::failure::Failure;
 
-use super::super::figure::{Figure, show_figures};
+use super::super::figure::Figure;
+use super::super::figures_report::{Report, run_and_print};
 use super::super::folder::folder;
 use super::super::machine::Machine;
 use super::super::plan::Durability;
@@ -13,17 +13,8 @@ use super::options::{Measurement, QueueArgs};
 use super::site::{NUMBER_BYTES, Site};
 use super::{backlog, single, workers};
 use crate::console::Console;
-use crate::runtime::runtime;
-use crate::signals::until_interrupted;
 
 const RECORD_BYTES_MAX: usize = 512 * 1024;
-
-#[derive(Debug, Serialize)]
-struct Report {
-    workload: &'static str,
-    figures: Vec<Figure>,
-    machine: Machine,
-}
 
 impl QueueArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
@@ -36,17 +27,7 @@ impl QueueArgs {
                 return Err(Failure::usage(text));
             }
         }
-        let progress = Progress::new(console.errors_are_terminal());
-        let runtime = runtime()?;
-        let result = runtime.block_on(until_interrupted(self.report(&progress)));
-        progress.finish();
-        runtime.shutdown_background();
-        let report = result?;
-        if console.is_json() {
-            console.json(&report)
-        } else {
-            Ok(show_figures(console, &report.figures, &report.machine)?)
-        }
+        run_and_print(console, async |progress| self.report(progress).await)
     }
 
     async fn report(&self, progress: &Progress) -> Result<Report, Failure> {
