@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# Checks every shell, Python and JavaScript file that is tracked or new, except those in lint/exempt.txt. Changes no file.
+# Checks every shell, Python, JavaScript and Go file that is tracked or new, except those in lint/exempt.txt. Changes no file.
 #
 #   shell        *.sh, *.bash, or a first line that names a shell    shellcheck
 #   Python       *.py, *.pyi                                         ruff check, ruff format, mypy --strict
 #   JavaScript   *.js for browsers; *.mjs and *.cjs for Node         eslint, tsc --checkJs --strict
+#   Go           *.go                                                gofmt, go vet
 #
-# The tools of a language are installed into the cache when it first has a file to check. lint/requirements.txt and
+# Go and its modules are never downloaded. Without them, the script names the checks that it leaves out, and does not fail.
+#
+# The tools of the other languages are installed into the cache when a file first needs them. lint/requirements.txt and
 # lint/package.json pin their versions; shellcheck is the one on PATH, or else Debian's. After a change of package.json:
 #
 #   npm install --prefix scripts/lint --package-lock-only --omit-lockfile-registry-resolved
@@ -16,7 +19,7 @@ cd "$(dirname "$0")/.."
 
 tools=$(scripts/cache-folder.sh)/linters
 status=0
-shell=() python=() browser=() node=()
+shell=() python=() browser=() node=() go=()
 
 cannot_have() {
     echo "lint: cannot get $1: $2" >&2
@@ -51,6 +54,7 @@ find_files() {
             *.py | *.pyi) python+=("./$file") ;;
             *.js) browser+=("./$file") ;;
             *.mjs | *.cjs) node+=("./$file") ;;
+            *.go) go+=("./$file") ;;
             ?*.*) ;;
             *) if is_shell "$file"; then shell+=("./$file"); fi ;;
         esac
@@ -123,10 +127,42 @@ END
     [ ${#node[@]} = 0 ] || check tsc "${tsc[@]}" --lib es2022 --typeRoots "$modules/@types" --types node "${node[@]}"
 }
 
+# shellcheck disable=SC2317,SC2329 # called by check
+is_formatted_go() {
+    local changes
+    changes=$(gofmt -d "$@") && [ -z "$changes" ] && return
+    echo "$changes" >&2
+    return 1
+}
+
+check_go() {
+    local file folder module sources
+    local -A folders
+    local -x GOPROXY=off GOTOOLCHAIN=local
+    if ! command -v go >/dev/null || ! command -v gofmt >/dev/null; then
+        echo "lint: did not run gofmt and go vet: install Go"
+        go=()
+        return
+    fi
+    check gofmt is_formatted_go "${go[@]}"
+    for file in "${go[@]}"; do folders[${file%/*}]=yes; done
+    for folder in "${!folders[@]}"; do
+        module=$folder sources=(.)
+        # A program without a module of its own is built with the module of Kafka's clients.
+        [ -e "$folder/go.mod" ] || module=scripts/kafka/clients/go sources=("$PWD/${folder#./}"/*.go)
+        if go -C "$module" list -deps "${sources[@]}" >/dev/null 2>&1; then
+            check "go vet" go -C "$module" vet "${sources[@]}"
+        else
+            echo "lint: did not run go vet in $folder, because its imports cannot be loaded: run go -C $module mod download"
+        fi
+    done
+}
+
 find_files
 javascript=$((${#browser[@]} + ${#node[@]}))
 [ ${#shell[@]} = 0 ] || check_shell
 [ ${#python[@]} = 0 ] || check_python
 [ "$javascript" = 0 ] || check_javascript
-echo "lint: checked ${#shell[@]} shell, ${#python[@]} Python and $javascript JavaScript files"
+[ ${#go[@]} = 0 ] || check_go
+echo "lint: checked ${#shell[@]} shell, ${#python[@]} Python, $javascript JavaScript and ${#go[@]} Go files"
 exit "$status"
