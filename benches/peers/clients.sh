@@ -18,6 +18,8 @@ build_c_clients() {
     else
         build_librdkafka "$librdkafka"
     fi
+    # librdkafka uses zstd if its headers were installed when it was built.
+    if grep -q -e -lzstd "$librdkafka/Makefile.config"; then libraries+=(-lzstd); fi
     for program in workload production; do
         cc -O2 "-I$librdkafka/src" -o "$work/$program" "benches/peers/$program.c" "$librdkafka/src/librdkafka.a" \
             "${libraries[@]}" -lm -lz -ldl -lpthread -lrt

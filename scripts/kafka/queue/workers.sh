@@ -14,9 +14,11 @@ build_worker() {
             javac -proc:none -cp "$kafka_jars/*" -d "$work/classes" "$sources/ShareWorker.java"
             ;;
         librdkafka)
+            local libraries=(-lm -lz -ldl -lpthread -lrt)
             build_librdkafka "$librdkafka"
+            if grep -q -e -lzstd "$librdkafka/Makefile.config"; then libraries+=(-lzstd); fi
             cc "-I$librdkafka/src" -o "$work/librdkafka" "$sources/librdkafka.c" "$librdkafka/src/librdkafka.a" \
-                -lm -lz -ldl -lpthread -lrt
+                "${libraries[@]}"
             ;;
         franz-go)
             command -v go >/dev/null || refuse "no go"
