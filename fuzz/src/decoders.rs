@@ -8,6 +8,8 @@ mod decoder;
 mod golden;
 #[path = "../../tools/tests/fuzz/decoders/kafka.rs"]
 mod kafka;
+#[path = "../../tools/tests/fuzz/decoders/object.rs"]
+mod object;
 #[path = "../../tools/tests/fuzz/decoders/sasl.rs"]
 mod sasl;
 #[path = "../../tools/tests/fuzz/decoders/storage.rs"]
@@ -19,5 +21,8 @@ pub use decoder::Decoder;
 
 /// All decoders.
 pub fn all() -> Vec<Decoder> {
-    [wire::all(), kafka::all(), sasl::all(), batch::all(), storage::all()].into_iter().flatten().collect()
+    [wire::all(), kafka::all(), sasl::all(), batch::all(), storage::all()]
+        .into_iter()
+        .flatten()
+        .collect()
 }

@@ -28,15 +28,18 @@
 //! `docs/disk-format.md` describes the files. Where to start reading: `log/` appends and moves both ends, `read/` reads
 //! and syncs, `segment/` is one data file, `sync/` tracks what is on stable storage, `recovery/` opens a log
 //! (`decision.rs` is the table of cases), `state/` has the small files, `compaction/` keeps the last record of each
-//! key, `search/` finds records by their content, `journal/` syncs many logs at once.
+//! key, `search/` finds records by their content, `journal/` syncs many logs at once, `object/` is the format of tiered
+//! records.
 
 mod compaction;
 mod error;
 pub mod fs;
+mod head;
 mod index;
 mod journal;
 mod log;
 mod log_dir;
+pub mod object;
 mod open_files;
 mod primitives;
 mod producer;
@@ -52,6 +55,7 @@ pub use compaction::{
     TombstonesKeptFrom, WithLog, compact, repair,
 };
 pub use error::{LogError, ReadError};
+pub use head::Head;
 pub use index::{AbortedFile, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, dropped_entries};
 pub use journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalReport, JournalUsage,

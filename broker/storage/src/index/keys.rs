@@ -111,10 +111,14 @@ impl KeyRun {
         self.segment.plus(i64::from(entry.relative))
     }
 
+    pub(crate) fn encode_header(&self) -> Vec<u8> {
+        checkpoint::encode(&FORMAT, &self.content())
+    }
+
     /// Encodes the whole run. `entries` are sorted.
     pub(crate) fn encode(&self, entries: &[KeyEntry]) -> Vec<u8> {
         assert!(entries.len() == self.entries as usize && entries.is_sorted(), "wrong entries");
-        let mut bytes = checkpoint::encode(&FORMAT, &self.content());
+        let mut bytes = self.encode_header();
         let (mut body, mut first) = (Vec::with_capacity(entries.len() * ENTRY_BYTES), 0_u32);
         let mut rest = entries.iter().peekable();
         for bucket in 0..self.buckets() {

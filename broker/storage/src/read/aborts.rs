@@ -30,7 +30,7 @@ use crate::segment::{AbortedIndex, Segment, Segments};
 pub(crate) struct FoundAborts {
     /// Ordered by the offsets of their markers.
     pub(crate) aborts: Vec<Abort>,
-    doubts: Vec<Doubt>,
+    pub(crate) doubts: Vec<Doubt>,
 }
 
 impl FoundAborts {
@@ -59,7 +59,7 @@ impl FoundAborts {
     }
 
     /// kafkajs and older versions of franz-go rely on this order.
-    pub(super) fn by_first_offset(mut self) -> Vec<Abort> {
+    pub(crate) fn by_first_offset(mut self) -> Vec<Abort> {
         self.aborts.sort_unstable_by_key(|abort| abort.first_offset);
         self.aborts
     }
@@ -194,7 +194,7 @@ impl LogReader {
         Offset::new(self.shared.first_aborted.load(Ordering::Acquire))
     }
 
-    pub(super) fn aborts_unreadable(&self, error: io::Error) -> ReadError {
+    pub(crate) fn aborts_unreadable(&self, error: io::Error) -> ReadError {
         ReadError::io("find the aborted transactions in", self.folder(), error)
     }
 

@@ -64,6 +64,17 @@ impl Read<LogSlice> {
         Ok(Read { bytes: bytes.to_bytes()?, base, next, was_cold, begins_with_records, aborted })
     }
 
+    /// Batches from an object in the store, of which `first` is the first.
+    pub(crate) fn of_object(
+        bytes: Bytes,
+        first: &BatchHeader,
+        next: Offset,
+        aborted: Vec<AbortedTransaction>,
+    ) -> Self {
+        let (bytes, begins_with_records) = (bytes.into(), first.record_count > 0);
+        Self { bytes, next, begins_with_records, aborted, ..Self::empty(first.base_offset) }
+    }
+
     fn recent(RecentRead { bytes, base, next }: RecentRead) -> Self {
         Self { bytes: bytes.into(), next, begins_with_records: true, ..Self::empty(base) }
     }

@@ -23,15 +23,15 @@ const ENTRIES_MAX: usize = 1 << 20;
 
 /// The keys of consecutive batches.
 #[derive(Default)]
-pub(super) struct Keys {
-    pub(super) entries: Vec<KeyEntry>,
+pub(crate) struct Keys {
+    pub(crate) entries: Vec<KeyEntry>,
     uncompressed_bytes: u64,
     scratch: Scratch,
 }
 
 impl Keys {
     /// Adds one entry for each distinct key of the batch, or none if a record cannot be decoded.
-    pub(super) fn add(&mut self, batch: &Batch, relative: u32) -> Result<(), BatchError> {
+    pub(crate) fn add(&mut self, batch: &Batch, relative: u32) -> Result<(), BatchError> {
         if batch.header.attributes.is_control() {
             return Ok(());
         }

@@ -24,6 +24,7 @@ mod searcher;
 mod target;
 mod verify;
 
+pub(crate) use collect::Keys;
 pub use indexer::{KeyIndexOptions, KeyIndexStep};
 pub use request::{SearchRequest, SearchResult};
 pub use verify::{RunVerdict, verify_key_run};

@@ -8,6 +8,7 @@ mod kafka;
 mod metadata;
 mod sasl;
 mod shard;
+mod object;
 mod storage;
 mod wire;
 
@@ -23,6 +24,7 @@ pub fn all() -> Vec<Decoder> {
         batch::all(),
         filter::all(),
         storage::all(),
+        object::all(),
         metadata::all(),
         shard::all(),
         folders::all(),

@@ -19,13 +19,14 @@ const LAYERS: &[(&str, Layers)] = &[
             "error",
             "read",
             "log search",
-            "compaction",
+            "compaction object",
             "recovery",
         ],
     ),
     ("broker/base/src/", &["config", "metrics transport"]),
+    ("broker/remote/src/", &["store", "backend objects", "cache"]),
     ("broker/partition/src/", &["state disk", "driver", "background"]),
-    ("broker/src/", &["replication coordinator", "api", "frontend", "server"]),
+    ("broker/src/", &["replication coordinator tiering", "api", "frontend", "server"]),
 ];
 
 /// Finds uses of the same or a higher layer.

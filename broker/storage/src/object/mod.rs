@@ -1,0 +1,27 @@
+//! The objects in which a tiered partition keeps its older records: their names and their bytes.
+//!
+//! ```text
+//!     | block | block | block | run of keys | identity blocks aborts list keys | footer |
+//!     |------- batches -------|             |---------------- trailer -----------------|
+//! ```
+//!
+//! Owns the format, which `docs/object-format.md` draws, and builds objects from a log. Never uses a store.
+//!
+//! Invariants: the objects of a partition follow each other without a gap; an object alone tells which of its records were
+//! aborted; no byte of an object is used before its checksum was compared.
+
+mod block;
+mod build;
+mod keys;
+mod list;
+mod name;
+mod reference;
+mod trailer;
+
+pub use block::{Block, BlockRead};
+pub use build::{BuiltObject, ObjectLimits, ObjectRequest};
+pub use keys::{KeyBucket, ObjectKeys};
+pub use list::{ListEntry, ObjectList};
+pub use name::{CATALOG_FOLDER, ObjectName, partition_folder};
+pub use reference::ObjectRef;
+pub use trailer::{BlockEntry, FOOTER_BYTES, Trailer};
