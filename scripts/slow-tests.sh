@@ -25,6 +25,7 @@ lacks() {
         "needs root") has_rights_of_root || echo "run as root, with loop devices, mkfs.ext4 and control groups" ;;
         "needs Prometheus") scripts/debian-package.sh prometheus prometheus promtool >&2 || echo "put prometheus and promtool on PATH" ;;
         "needs Helm") scripts/conda-package.sh kubernetes-helm=4.2.0 helm >&2 || echo "put helm on PATH" ;;
+        "needs SeaweedFS") scripts/conda-package.sh seaweedfs=4.18 weed >&2 || echo "put weed on PATH" ;;
         "needs root and Helm")
             has_namespaces || echo "run as root, with ip, unshare and nsenter"
             lacks "needs Helm"

@@ -12,6 +12,8 @@ mod poll;
 mod port;
 pub mod process;
 pub mod proxy;
+#[cfg(feature = "testing")]
+pub mod s3;
 mod system;
 #[cfg(feature = "testing")]
 mod testing;

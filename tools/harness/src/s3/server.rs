@@ -1,0 +1,166 @@
+//! The connections and the faults of the mock. Each connection has a thread, so the mock needs no runtime.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufReader};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use super::bucket::Bucket;
+use super::message::{Request, Response};
+
+/// The content of a credentials file for the mock.
+pub const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID=mock-id\nAWS_SECRET_ACCESS_KEY=mock-secret\n";
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Fault {
+    #[default]
+    None,
+    /// Requests wait until the fault ends, and then take effect even if their client has given up.
+    Hang,
+    /// Status 503.
+    Throttle,
+    /// Status 403.
+    Deny,
+    /// Status 507 for writes.
+    Full,
+}
+
+/// Stops when it is dropped.
+#[derive(Debug)]
+pub struct S3Mock {
+    address: SocketAddr,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    bucket: Bucket,
+    fault: Fault,
+    delay: Duration,
+    /// By method.
+    requests: BTreeMap<String, u64>,
+    connections: u64,
+    is_stopped: bool,
+}
+
+impl S3Mock {
+    pub fn start() -> io::Result<Self> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let mock = Self { address: listener.local_addr()?, shared: Arc::default() };
+        let shared = Arc::clone(&mock.shared);
+        thread::Builder::new().spawn(move || {
+            for socket in listener.incoming().flatten().take_while(|_| !shared.state().is_stopped) {
+                shared.state().connections += 1;
+                let shared = Arc::clone(&shared);
+                // The client notices a connection that fails or gets no thread.
+                drop(thread::Builder::new().spawn(move || shared.serve(&socket)));
+            }
+        })?;
+        Ok(mock)
+    }
+
+    pub fn endpoint(&self) -> String {
+        format!("http://{}", self.address)
+    }
+
+    pub fn set_fault(&self, fault: Fault) {
+        self.shared.change(|state| state.fault = fault);
+    }
+
+    /// Delays each request.
+    pub fn set_delay(&self, delay: Duration) {
+        self.shared.change(|state| state.delay = delay);
+    }
+
+    /// The number of requests with this method, including those that met a fault. Listings count as `LIST`.
+    pub fn requests(&self, method: &str) -> u64 {
+        self.shared.state().requests.get(method).copied().unwrap_or(0)
+    }
+
+    /// The number of connections so far.
+    pub fn connections(&self) -> u64 {
+        self.shared.state().connections
+    }
+
+    pub fn keys(&self) -> Vec<String> {
+        self.shared.state().bucket.objects.keys().cloned().collect()
+    }
+}
+
+impl Drop for S3Mock {
+    fn drop(&mut self) {
+        self.shared.change(|state| state.is_stopped = true);
+        // Wakes the thread that accepts connections.
+        drop(TcpStream::connect(self.address));
+    }
+}
+
+impl Shared {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.state());
+        self.changed.notify_all();
+    }
+
+    fn serve(&self, mut socket: &TcpStream) -> io::Result<()> {
+        socket.set_nodelay(true)?;
+        let mut reader = BufReader::new(socket);
+        loop {
+            let request = Request::read(&mut reader)?;
+            let has_body = request.method != "HEAD";
+            let response = match request.path.strip_prefix("/_") {
+                Some(command) => Some(self.control(command)),
+                None => self.respond(request),
+            };
+            let Some(response) = response else { return Ok(()) };
+            response.write(&mut socket, has_body)?;
+        }
+    }
+
+    /// `None` once the mock has stopped.
+    fn respond(&self, request: Request) -> Option<Response> {
+        let mut state = self.state();
+        let method = if request.query.contains_key("list-type") { "LIST" } else { &request.method };
+        *state.requests.entry(method.to_owned()).or_default() += 1;
+        let delay = state.delay;
+        let (state, _) = self.changed.wait_timeout_while(state, delay, |it| !it.is_stopped).ok()?;
+        let hangs = |state: &mut State| state.fault == Fault::Hang && !state.is_stopped;
+        let mut state = self.changed.wait_while(state, hangs).ok().filter(|it| !it.is_stopped)?;
+        let is_known =
+            request.header("authorization").is_some_and(|it| it.contains("Credential=mock-id/"));
+        Some(match state.fault {
+            _ if !is_known => Response::error(403, "InvalidAccessKeyId"),
+            Fault::Throttle => Response::error(503, "SlowDown"),
+            Fault::Deny => Response::error(403, "AccessDenied"),
+            Fault::Full if request.method == "PUT" => Response::error(507, "InsufficientStorage"),
+            _ => state.bucket.serve(request),
+        })
+    }
+
+    fn control(&self, command: &str) -> Response {
+        let delay = command.strip_prefix("delay/").and_then(|ms| ms.parse().ok());
+        let set = |fault| self.change(|state| state.fault = fault);
+        match (command, delay) {
+            (_, Some(ms)) => self.change(|state| state.delay = Duration::from_millis(ms)),
+            ("fault/none", _) => set(Fault::None),
+            ("fault/hang", _) => set(Fault::Hang),
+            ("fault/throttle", _) => set(Fault::Throttle),
+            ("fault/deny", _) => set(Fault::Deny),
+            ("fault/full", _) => set(Fault::Full),
+            ("requests", _) => {}
+            _ => return Response::error(404, "NoSuchCommand"),
+        }
+        Response::text(200, serde_json::json!(self.state().requests).to_string())
+    }
+}
