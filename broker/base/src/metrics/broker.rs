@@ -22,6 +22,8 @@ use super::replication::ReplicationMetrics;
 use super::requests::RequestMetrics;
 use super::search::SearchMetrics;
 use super::security::SecurityMetrics;
+use super::store::StoreMetrics;
+use super::tiering::TieringMetrics;
 use super::topics::{PartitionMetrics, Partitions, TopicSeries, Topics};
 use crate::config::{BrokerConfig, MetricsConfig};
 use crate::{Clock, SystemClock};
@@ -36,6 +38,8 @@ pub struct Metrics {
     pub http: Arc<HttpMetrics>,
     pub compaction: Arc<CompactionMetrics>,
     pub search: Arc<SearchMetrics>,
+    pub store: StoreMetrics,
+    pub tiering: Arc<TieringMetrics>,
     pub replication: Arc<ReplicationMetrics>,
     pub balance: Arc<BalanceMetrics>,
     pub health: Arc<HealthMetrics>,
@@ -100,6 +104,8 @@ impl Metrics {
             http: Arc::new(HttpMetrics::new(&registry)),
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
             search: Arc::new(SearchMetrics::new(&registry)),
+            store: StoreMetrics::new(&registry),
+            tiering: Arc::new(TieringMetrics::new(&registry)),
             replication: Arc::new(ReplicationMetrics::new(&registry)),
             balance: Arc::new(BalanceMetrics::new(&registry)),
             health: Arc::new(HealthMetrics::new(&registry)),

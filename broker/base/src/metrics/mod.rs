@@ -27,7 +27,9 @@ mod replication;
 mod requests;
 mod search;
 mod security;
+mod store;
 mod text;
+mod tiering;
 mod topics;
 
 pub use balance::BalanceMetrics;
@@ -48,4 +50,6 @@ pub use replication::{LagMetrics, ReplicationMetrics};
 pub use requests::{Phase, RequestMetrics};
 pub use search::SearchMetrics;
 pub use security::{LoginOutcome, QuotaKind, SecurityMetrics, TlsFailure};
+pub use store::{StoreMetrics, StoreRequestMetrics};
+pub use tiering::TieringMetrics;
 pub use topics::{PartitionFigures, PartitionMetrics, TopicMetrics, TopicSeries};

@@ -364,6 +364,26 @@ metrics! {
     KEY_INDEX_FAILURES = Counter, "thalweg_key_index_failures_total", Count, ["directory"],
         "Failed attempts to build a key index; searches scan these records until a later attempt succeeds.";
 
+    // the store of tiered topics
+    STORE_REQUEST_TIME = Histogram(RUN_TIMES), "thalweg_store_request_seconds", Seconds, ["operation"],
+        "Time of a request to the store; each attempt counts.";
+    STORE_ERRORS = Counter, "thalweg_store_errors_total", Count, ["operation"],
+        "Failed attempts at a request to the store.";
+    STORE_WRITTEN_BYTES = Counter, "thalweg_store_written_bytes_total", Bytes, [],
+        "Bytes of objects and catalogs written to the store.";
+    STORE_READ_BYTES = Counter, "thalweg_store_read_bytes_total", Bytes, [],
+        "Bytes read from the store.";
+    STORE_QUEUE_READ_BYTES = Counter, "thalweg_store_queue_read_bytes_total", Bytes, [],
+        "Bytes read from the store for queues, where a retry may load a whole block for one record.";
+    STORE_DAMAGED_READS = Counter, "thalweg_store_damaged_reads_total", Count, [],
+        "Reads of records that found an object damaged or missing; the log names the object.";
+    STORE_CACHE_BYTES = Gauge, "thalweg_store_cache_bytes", Bytes, [],
+        "Memory of the blocks from the store that are cached or being loaded.";
+    STORE_CACHE_HITS = Counter, "thalweg_store_cache_hits_total", Count, [],
+        "Reads of remote records that the cache has served.";
+    STORE_CACHE_MISSES = Counter, "thalweg_store_cache_misses_total", Count, [],
+        "Reads of remote records that had to wait for the store.";
+
     // groups
     SHARD_LOADS = Counter, "thalweg_group_shard_loads_total", Count, [],
         "Partitions of `__consumer_offsets` that were loaded.";
@@ -469,6 +489,45 @@ metrics! {
         "Logins and denials that are missing in the audit log because there were too many.";
     AUDIT_WRITE_FAILURES = Counter, "thalweg_audit_write_failures_total", Count, [],
         "Lines that went to the broker's log because `audit.file` could not be written.";
+    // tiered storage
+    TIERING_UPLOADED_OBJECTS = Counter, "thalweg_tiering_uploaded_objects_total", Count, [],
+        "Objects that the store has confirmed.";
+    TIERING_UPLOADED_BYTES = Counter, "thalweg_tiering_uploaded_bytes_total", Bytes, [],
+        "The size of the objects that the store has confirmed.";
+    TIERING_UPLOAD_FAILURES = Counter, "thalweg_tiering_upload_failures_total", Count, [],
+        "Uploads that have failed, and are repeated.";
+    TIERING_LOST_OFFSETS = Counter, "thalweg_tiering_lost_offsets_total", Count, [],
+        "Offsets that were uploaded as lost, because no replica had their records.";
+    TIERING_BACKLOG_BYTES = Gauge, "thalweg_tiering_backlog_bytes", Bytes, [],
+        "Records above the remote end, in the tiered partitions that this broker leads.";
+    TIERING_BACKLOG_SECONDS = Gauge, "thalweg_tiering_backlog_seconds", Seconds, [],
+        "How long the oldest record of the backlog has waited at this leader.";
+    TIERING_UPLOAD_DELAY = Gauge, "thalweg_tiering_upload_delay_seconds", Seconds, [],
+        "The setting `tiering.upload_delay_ms`, up to which a backlog is normal.";
+    TIERING_REMOTE_BYTES = Gauge, "thalweg_tiering_remote_bytes", Bytes, [],
+        "Records in the store, of the tiered partitions that this broker leads.";
+    TIERING_STORE_UNUSABLE = Gauge, "thalweg_tiering_store_unusable", Count, [],
+        "1 while there are tiered topics and this broker cannot upload to the store.";
+    TIERING_UNKNOWN_CATALOG = Gauge, "thalweg_tiering_unknown_catalog", Count, [],
+        "1 while the newest catalog in the store is unknown, so that the cluster only reads the store.";
+    TIERING_AWAITING_TOPICS = Gauge, "thalweg_tiering_awaiting_topics", Count, [],
+        "Tiered topics that get no leaders until the store is attached.";
+    TIERING_CATALOG_AGE = Gauge, "thalweg_tiering_catalog_age_seconds", Seconds, [],
+        "The age of the cluster's newest catalog. It also grows while nothing changes.";
+    TIERING_CATALOGS = Counter, "thalweg_tiering_catalogs_total", Count, [],
+        "Catalogs that this broker has stored as the controller.";
+    TIERING_CATALOG_FAILURES = Counter, "thalweg_tiering_catalog_failures_total", Count, [],
+        "Catalogs that could not be stored.";
+    TIERING_SWEEPS = Counter, "thalweg_tiering_sweeps_total", Count, [],
+        "Sweeps that this broker has run as the controller.";
+    TIERING_SWEEP_FAILURES = Counter, "thalweg_tiering_sweep_failures_total", Count, [],
+        "Sweeps that have ended early or skipped a partition.";
+    TIERING_SWEPT_OBJECTS = Counter, "thalweg_tiering_swept_objects_total", Count, [],
+        "Objects and old catalogs that sweeps have deleted.";
+    TIERING_MISSING_OBJECTS = Gauge, "thalweg_tiering_missing_objects", Count, [],
+        "Objects that the catalog of the last sweep lists, and that the store lacks.";
+    TIERING_UNKNOWN_FOLDERS = Gauge, "thalweg_tiering_unknown_folders", Count, [],
+        "Folders in the store that belong to no known topic, as of the last sweep.";
 }
 
 #[cfg(test)]

@@ -1,0 +1,186 @@
+//! The HTTP client of `object_store`: a pool of connections, and a guard that allows only known hosts. Follows no redirect.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::header::{HOST, HeaderValue, USER_AGENT};
+use hyper::{Response, Uri};
+use hyper_util::rt::TokioIo;
+use object_store::ClientOptions;
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
+    HttpResponse, HttpResponseBody, HttpService,
+};
+use thalweg_foundation::MutexExt;
+use thalweg_tls::{ClientConfig, HandshakeError, Stream, server_name};
+use tokio::net::TcpStream;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::failure::Failure;
+use crate::store::Cause;
+
+/// Further idle connections are closed.
+const IDLE_CONNECTIONS_MAX: usize = 64;
+
+/// Servers and firewalls drop idle connections, sometimes without a packet.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(15);
+
+/// More than the largest batch.
+const BODY_BYTES_MAX: usize = 1 << 31;
+const ERROR_BYTES_MAX: usize = 64 << 10;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Origin {
+    is_https: bool,
+    host: String,
+    port: u16,
+}
+
+impl Origin {
+    pub(super) fn parse(url: &str) -> Option<Self> {
+        Self::of(&url.parse().ok()?)
+    }
+
+    fn of(uri: &Uri) -> Option<Self> {
+        let is_https = uri.scheme_str()? == "https";
+        let port = uri.port_u16().unwrap_or(if is_https { 443 } else { 80 });
+        Some(Self { is_https, host: uri.host()?.to_ascii_lowercase(), port })
+    }
+
+    fn failure(&self, cause: Cause, problem: impl std::fmt::Display) -> Failure {
+        Failure::new(cause, format!("{}:{}: {problem}", self.host, self.port))
+    }
+}
+
+/// The hosts that may get requests.
+#[derive(Debug)]
+pub(super) enum Guard {
+    Only(Vec<Origin>),
+    /// The environment names the services that give a cloud identity.
+    Open,
+}
+
+/// Clones share their connections.
+#[derive(Clone, Debug)]
+pub(super) struct Connector {
+    guard: Arc<Guard>,
+    /// `None` if there are no CAs.
+    tls: Option<Arc<ClientConfig>>,
+    idle: Arc<Mutex<Vec<Connection>>>,
+}
+
+#[derive(Debug)]
+struct Connection {
+    origin: Origin,
+    sender: SendRequest<HttpRequestBody>,
+    last_use: Instant,
+    driver: JoinHandle<()>,
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        // Otherwise a cancelled upload to a hanging server would keep its bytes.
+        self.driver.abort();
+    }
+}
+
+impl Connector {
+    pub(super) fn new(guard: Guard, tls: Option<Arc<ClientConfig>>) -> Self {
+        Self { guard: Arc::new(guard), tls, idle: Arc::default() }
+    }
+
+    pub(super) async fn exchange(&self, mut request: HttpRequest) -> Result<HttpResponse, Failure> {
+        let invalid = || Failure::new(Cause::Rejected, "the address is not valid");
+        let uri = request.uri().clone();
+        let origin = Origin::of(&uri).ok_or_else(invalid)?;
+        if matches!(&*self.guard, Guard::Only(allowed) if !allowed.contains(&origin)) {
+            return Err(origin.failure(Cause::Forbidden, "not contacted"));
+        }
+        let host = uri.authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok());
+        request.headers_mut().entry(HOST).or_insert(host.ok_or_else(invalid)?);
+        let agent = HeaderValue::from_static(concat!("thalweg/", env!("CARGO_PKG_VERSION")));
+        request.headers_mut().insert(USER_AGENT, agent);
+        *request.uri_mut() = uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
+
+        let mut connection = self.connection_to(&origin).await?;
+        let response = connection.sender.send_request(request).await;
+        let (head, body) =
+            response.map_err(|it| origin.failure(Cause::Unreachable, it))?.into_parts();
+        let bytes_max = if head.status.is_success() { BODY_BYTES_MAX } else { ERROR_BYTES_MAX };
+        let body =
+            Limited::new(body, bytes_max).collect().await.map(http_body_util::Collected::to_bytes);
+        if body.is_ok() {
+            self.keep(connection);
+        }
+        if !head.status.is_success() {
+            return Err(Failure::of_response(head.status, &body.unwrap_or_default()));
+        }
+        let body = Full::new(body.map_err(|it| origin.failure(Cause::Unreachable, it))?);
+        Ok(Response::from_parts(head, HttpResponseBody::new(body.map_err(|never| match never {}))))
+    }
+
+    async fn connection_to(&self, origin: &Origin) -> Result<Connection, Failure> {
+        while let Some(mut connection) = self.take_idle(origin) {
+            if connection.sender.ready().await.is_ok() {
+                return Ok(connection);
+            }
+        }
+        let opened = handshake(TokioIo::new(self.open(origin).await?)).await;
+        let (sender, driver) = opened.map_err(|it| origin.failure(Cause::Unreachable, it))?;
+        // The responses report the errors of their connection.
+        let driver = tokio::spawn(async move { drop(driver.await) });
+        Ok(Connection { origin: origin.clone(), sender, last_use: Instant::now(), driver })
+    }
+
+    async fn open(&self, origin: &Origin) -> Result<Stream, Failure> {
+        let socket = TcpStream::connect((origin.host.trim_matches(['[', ']']), origin.port)).await;
+        let socket = socket.and_then(|socket| socket.set_nodelay(true).map(|()| socket));
+        let socket = socket.map_err(|it| origin.failure(Cause::Unreachable, it))?;
+        if !origin.is_https {
+            return Ok(Stream::plain(socket));
+        }
+        let tls =
+            self.tls.clone().ok_or_else(|| origin.failure(Cause::Untrusted, "no CA is known"))?;
+        let name = server_name(&origin.host).map_err(|it| origin.failure(Cause::Untrusted, it))?;
+        Stream::connect(socket, tls, name).await.map_err(|error| {
+            let error = HandshakeError::from(error);
+            let cause =
+                if error.is_about_certificate() { Cause::Untrusted } else { Cause::Unreachable };
+            origin.failure(cause, error)
+        })
+    }
+
+    fn take_idle(&self, origin: &Origin) -> Option<Connection> {
+        let mut idle = self.idle.locked();
+        idle.retain(|connection| connection.last_use.elapsed() < IDLE_TIME_MAX);
+        let newest = idle.iter().rposition(|connection| connection.origin == *origin)?;
+        Some(idle.remove(newest))
+    }
+
+    fn keep(&self, mut connection: Connection) {
+        connection.last_use = Instant::now();
+        let mut idle = self.idle.locked();
+        if idle.len() < IDLE_CONNECTIONS_MAX {
+            idle.push(connection);
+        }
+    }
+}
+
+#[async_trait]
+impl HttpService for Connector {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        self.exchange(request)
+            .await
+            .map_err(|failure| HttpError::new(HttpErrorKind::Unknown, failure))
+    }
+}
+
+impl HttpConnector for Connector {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}

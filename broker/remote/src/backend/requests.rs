@@ -1,0 +1,252 @@
+//! The four requests, with the same behaviour for buckets and folders.
+
+use std::fs::File;
+use std::sync::{Arc, RwLock};
+use std::{fmt, io};
+
+use bytes::Bytes;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, UpdateVersion};
+use thalweg_foundation::RwLockExt;
+
+use super::bucket;
+use super::failure::Failure;
+use super::options::{Location, OpenError, StoreOptions};
+use crate::store::{
+    Cause, Condition, Content, Listed, Listing, Operation, Part, Reply, Store, StoreError, Version,
+};
+
+/// A bucket or a folder. Makes one attempt without a deadline: use it through a [`StoreClient`](crate::StoreClient).
+pub struct Backend {
+    options: StoreOptions,
+    target: RwLock<Target>,
+}
+
+#[derive(Clone)]
+enum Target {
+    Bucket { store: Arc<dyn ObjectStore>, prefix: Path },
+    Folder(std::path::PathBuf),
+}
+
+/// An object or a folder in a store.
+struct Address {
+    store: Arc<dyn ObjectStore>,
+    path: Path,
+    /// The top of a store that is a folder.
+    root: Option<std::path::PathBuf>,
+}
+
+impl Backend {
+    /// Checks the options and reads their files, but does not use the store: a broker must start while its store is down.
+    pub fn open(options: &StoreOptions) -> Result<Self, OpenError> {
+        Ok(Self { options: options.clone(), target: RwLock::new(Target::open(options)?) })
+    }
+
+    /// Reads the credentials and the CAs again, and blocks meanwhile. After an error, the previous files stay in use.
+    pub fn reload(&self) -> Result<(), OpenError> {
+        let target = Target::open(&self.options)?;
+        *self.target.write_locked() = target;
+        Ok(())
+    }
+
+    fn request<T, F>(
+        &self,
+        operation: Operation,
+        key: &str,
+        run: impl FnOnce(Address) -> F + Send + 'static,
+    ) -> Reply<T>
+    where
+        F: Future<Output = Result<T, Failure>> + Send,
+    {
+        let (target, key) = (self.target.read_locked().clone(), key.to_owned());
+        Box::pin(async move {
+            let failed = |it: Failure| StoreError::new(operation, &key, it.cause, it.detail);
+            let address = target.address(&key).await.map_err(failed)?;
+            run(address).await.map_err(failed)
+        })
+    }
+}
+
+/// Leaves out the store, whose `Debug` may show keys.
+impl fmt::Debug for Backend {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Backend").field("url", &self.options.url).finish_non_exhaustive()
+    }
+}
+
+impl Store for Backend {
+    fn put(&self, key: &str, bytes: Bytes, condition: Condition) -> Reply<Version> {
+        self.request(Operation::Put, key, |address| address.put(bytes, condition))
+    }
+
+    fn get(&self, key: &str, part: Part) -> Reply<Content> {
+        self.request(Operation::Get, key, |address| address.get(part))
+    }
+
+    fn list(&self, folder: &str) -> Reply<Listing> {
+        self.request(Operation::List, folder, Address::list)
+    }
+
+    fn delete(&self, key: &str) -> Reply<()> {
+        self.request(Operation::Delete, key, Address::delete)
+    }
+}
+
+impl Target {
+    fn open(options: &StoreOptions) -> Result<Self, OpenError> {
+        Ok(match options.location()? {
+            Location::Folder(root) => Self::Folder(root),
+            Location::Bucket { cloud, name, prefix } => {
+                Self::Bucket { store: bucket::open(options, cloud, &name)?, prefix }
+            }
+        })
+    }
+
+    async fn address(self, key: &str) -> Result<Address, Failure> {
+        let parse = |key: &str| Path::parse(key).map_err(object_store::Error::from);
+        match self {
+            Self::Bucket { store, prefix } => {
+                Ok(Address { store, path: parse(&format!("{prefix}/{key}"))?, root: None })
+            }
+            // Look for the folder each time. Otherwise a write would create a folder that is not mounted.
+            Self::Folder(root) => {
+                let path = parse(key)?;
+                blocking(move || {
+                    if !root.is_dir() {
+                        return Err(Failure::new(Cause::NoFolder, root.display().to_string()));
+                    }
+                    let store = LocalFileSystem::new_with_prefix(&root)?;
+                    let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
+                    Ok(Address { store, path, root: Some(root) })
+                })
+                .await
+            }
+        }
+    }
+}
+
+impl Address {
+    async fn put(self, bytes: Bytes, condition: Condition) -> Result<Version, Failure> {
+        let is_update = matches!(condition, Condition::Unchanged(_));
+        let written = match (condition, self.root.clone()) {
+            (Condition::Always, _) => self.write(bytes, PutMode::Overwrite).await,
+            (Condition::Absent, _) => self.write(bytes, PutMode::Create).await,
+            (Condition::Unchanged(Version { tag, generation }), None) => {
+                self.write(
+                    bytes,
+                    PutMode::Update(UpdateVersion { e_tag: tag, version: generation }),
+                )
+                .await
+            }
+            (Condition::Unchanged(expected), Some(root)) => {
+                self.replace_file(root, bytes, expected).await
+            }
+        };
+        written.map_err(|failure| match failure.cause {
+            Cause::Missing if is_update => Failure { cause: Cause::Conflict, ..failure },
+            _ => self.without_object(failure),
+        })
+    }
+
+    async fn write(&self, bytes: Bytes, mode: PutMode) -> Result<Version, Failure> {
+        let written = self.store.put_opts(&self.path, bytes.into(), mode.into()).await?;
+        Ok(Version { tag: written.e_tag, generation: written.version })
+    }
+
+    /// A file system cannot compare and rename at once, so conditional writers exclude each other with a lock.
+    async fn replace_file(
+        &self,
+        root: std::path::PathBuf,
+        bytes: Bytes,
+        expected: Version,
+    ) -> Result<Version, Failure> {
+        let lock = move || -> io::Result<File> {
+            let folder = File::open(root)?;
+            folder.lock().map(|()| folder)
+        };
+        let _lock = blocking(|| lock().map_err(|error| Failure::from(&error))).await?;
+        if version_of(&self.store.head(&self.path).await?) != expected {
+            return Err(Failure::new(Cause::Conflict, ""));
+        }
+        self.write(bytes, PutMode::Overwrite).await
+    }
+
+    async fn get(self, part: Part) -> Result<Content, Failure> {
+        let short = |meta: &ObjectMeta| Failure::new(Cause::Short, format!("{} bytes", meta.size));
+        let range = match &part {
+            Part::All => None,
+            Part::Range(range) if !range.is_empty() => Some(range.clone()),
+            // No store accepts an empty range, and Azure accepts no suffix.
+            Part::Range(_) | Part::Suffix(_) => {
+                let meta = self.store.head(&self.path).await?;
+                let range = part.within(meta.size).ok_or_else(|| short(&meta))?;
+                if range.is_empty() {
+                    return Ok(Content {
+                        bytes: Bytes::new(),
+                        object_bytes: meta.size,
+                        version: version_of(&meta),
+                    });
+                }
+                Some(range)
+            }
+        };
+        let options = GetOptions { range: range.map(Into::into), ..GetOptions::default() };
+        let response = match self.store.get_opts(&self.path, options).await {
+            Ok(response) => response,
+            // The library has no error of its own for a range that begins behind the end of a file.
+            Err(error @ object_store::Error::Generic { .. }) if self.root.is_some() => {
+                let meta = self.store.head(&self.path).await?;
+                return Err(part.within(meta.size).map_or_else(|| short(&meta), |_| error.into()));
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let meta = response.meta.clone();
+        let range = part.within(meta.size).ok_or_else(|| short(&meta))?;
+        let bytes = response.bytes().await?;
+        if bytes.len() as u64 != range.end - range.start {
+            return Err(Failure::new(Cause::Failed, "the response has the wrong length"));
+        }
+        Ok(Content { bytes, object_bytes: meta.size, version: version_of(&meta) })
+    }
+
+    async fn list(self) -> Result<Listing, Failure> {
+        let listed = self.store.list_with_delimiter(Some(&self.path)).await;
+        let listed = listed.map_err(|error| self.without_object(error.into()))?;
+        let name = |path: &Path| path.filename().map(str::to_owned);
+        let object = |it: &ObjectMeta| Some(Listed { name: name(&it.location)?, bytes: it.size });
+        // Consoles create an empty object with the name of a folder.
+        let objects =
+            listed.objects.iter().filter(|it| it.location != self.path).filter_map(object);
+        let folders = listed.common_prefixes.iter().filter_map(name).collect();
+        Ok(Listing { objects: objects.collect(), folders }.sorted())
+    }
+
+    async fn delete(self) -> Result<(), Failure> {
+        match self.store.delete(&self.path).await.map_err(Failure::from) {
+            Err(failure) if failure.cause != Cause::Missing => Err(failure),
+            _ => Ok(()),
+        }
+    }
+
+    /// Corrects the failure of a request that needs no existing object.
+    fn without_object(&self, failure: Failure) -> Failure {
+        match (failure.cause, &self.root) {
+            (Cause::Missing, None) => Failure { cause: Cause::NoBucket, ..failure },
+            // A deletion has removed an empty folder meanwhile.
+            (Cause::Missing, Some(_)) => Failure { cause: Cause::Failed, ..failure },
+            _ => failure,
+        }
+    }
+}
+
+fn version_of(meta: &ObjectMeta) -> Version {
+    Version { tag: meta.e_tag.clone(), generation: meta.version.clone() }
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+) -> Result<T, Failure> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|_| Failure::new(Cause::Failed, "the request was stopped"))?
+}

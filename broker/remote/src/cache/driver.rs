@@ -1,0 +1,332 @@
+//! Serves reads from cached blocks, and runs the loads on the runtime of the store.
+//!
+//! A miss starts a task that finds the block, waits in line for memory and loads the block. The end of a load wakes all readers
+//! that wait for an offset of its block, whichever task they have started.
+
+use std::future::poll_fn;
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+use std::task::{Poll, Waker};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use thalweg_base::Monotonic;
+use thalweg_base::metrics::{StoreMetrics, amount};
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_storage::object::{Block, BlockEntry, BlockRead, Trailer, partition_folder};
+use thalweg_storage::{LogSlice, Read, ReadError};
+use tokio::time::{Instant, sleep};
+
+use super::ledger::{Claim, Ledger, Lookup, Position, Purpose, Stage};
+use super::misses::{Misses, POSITIONS_MAX};
+use crate::objects::{Chain, Objects, RemoteError, check_range};
+use crate::store::{Cause, Operation, Part, Store, StoreClient, StoreError};
+
+/// Responses release their bytes without a notice, so the first load in line looks for memory at this interval.
+const MEMORY_POLL: Duration = Duration::from_millis(5);
+
+/// The trailers get this fraction of the memory.
+const TRAILERS_DIVISOR: usize = 8;
+
+#[derive(Clone, Copy, Debug)]
+pub struct CacheRead {
+    pub chain: Chain,
+    /// The epoch of the leader that reads.
+    pub leader_epoch: LeaderEpoch,
+    pub read: BlockRead,
+    pub purpose: Purpose,
+}
+
+impl CacheRead {
+    const fn position(&self) -> Position {
+        Position {
+            partition: self.chain.partition,
+            leader_epoch: self.leader_epoch,
+            offset: self.read.from,
+        }
+    }
+}
+
+/// Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Cache {
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    client: StoreClient,
+    objects: Objects,
+    began: Instant,
+    state: Mutex<State>,
+    /// Held by the load that gets memory next. Tokio's mutex serves in order.
+    line: tokio::sync::Mutex<()>,
+    /// The loads of queues pass this line first, so that their full half never holds up consumers.
+    queue_line: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug)]
+struct State {
+    ledger: Ledger,
+    misses: Misses,
+}
+
+impl Cache {
+    pub fn new(client: StoreClient, bytes_max: usize) -> Self {
+        let trailer_bytes = bytes_max / TRAILERS_DIVISOR;
+        let ledger = Ledger::new((bytes_max - trailer_bytes) as u64);
+        let shared = Shared {
+            objects: Objects::new(Arc::new(client.clone()), trailer_bytes),
+            client,
+            began: Instant::now(),
+            state: Mutex::new(State { ledger, misses: Misses::default() }),
+            line: tokio::sync::Mutex::default(),
+            queue_line: tokio::sync::Mutex::default(),
+        };
+        Self { shared: Arc::new(shared) }
+    }
+
+    pub fn objects(&self) -> &Objects {
+        &self.shared.objects
+    }
+
+    /// The memory of the blocks that are cached or being loaded.
+    pub fn bytes(&self) -> u64 {
+        self.shared.state.locked().ledger.bytes()
+    }
+
+    /// Reads from one block. Returns `None` if the block has to be loaded; the load outlives the caller, and wakes `waker`.
+    pub fn read(
+        &self,
+        request: &CacheRead,
+        waker: &Waker,
+    ) -> Result<Option<Read<LogSlice>>, ReadError> {
+        let (shared, from) = (&self.shared, request.read.from);
+        check_range(&request.chain, from)?;
+        let block = shared.block_or_wait(request, waker).map_err(|it| it.into_read_error(from))?;
+        let Some(block) = block else { return Ok(None) };
+        shared.count(|metrics| metrics.cache_hits.increment(1));
+        let read = block.read(&request.read);
+        let (position, next) = (request.position(), read.as_ref().map_or(from, Read::next));
+        let window = shared.state.locked().ledger.advance(position, next, shared.now());
+        if let Some(window) = window {
+            shared.client.spawn(Arc::clone(shared).read_ahead(*request, next, window));
+        }
+        read.map(Some)
+    }
+
+    /// Like [`read`](Self::read), but waits for the load. The caller sets the deadline, because memory may stay in use.
+    pub async fn read_waiting(&self, request: &CacheRead) -> Result<Read<LogSlice>, ReadError> {
+        poll_fn(|context| {
+            self.read(request, context.waker()).transpose().map_or(Poll::Pending, Poll::Ready)
+        })
+        .await
+    }
+
+    /// The largest timestamp in the block of `offset`. Never waits: the time is unknown until the trailer is loaded.
+    pub fn time_at(&self, chain: &Chain, offset: Offset) -> Option<TimestampMs> {
+        check_range(chain, offset).ok()?;
+        let Some(found) = self.objects().find(chain, offset).now_or_never() else {
+            let (objects, chain) = (self.objects().clone(), *chain);
+            self.shared.client.spawn(async move { drop(objects.find(&chain, offset).await) });
+            return None;
+        };
+        Some(found.ok()?.blocks_from(offset).first()?.largest_timestamp)
+    }
+}
+
+impl Shared {
+    fn now(&self) -> Monotonic {
+        Monotonic::new(self.began.elapsed())
+    }
+
+    fn count(&self, count: impl FnOnce(&StoreMetrics)) {
+        if let Some(metrics) = self.client.metrics() {
+            count(metrics);
+        }
+    }
+
+    fn block_or_wait(
+        self: &Arc<Self>,
+        request: &CacheRead,
+        waker: &Waker,
+    ) -> Result<Option<Arc<Block>>, RemoteError> {
+        let (position, mut state) = (request.position(), self.state.locked());
+        let is_loading = match state.ledger.look_up(position) {
+            Lookup::Ready(block) => return Ok(Some(block)),
+            Lookup::Loading => true,
+            Lookup::Absent => false,
+        };
+        if let Some(error) = state.misses.error(position, self.now()) {
+            return Err(error);
+        }
+        let is_new = !state.misses.is_waiting(position);
+        if is_new && state.misses.is_full() {
+            let (key, detail) = (
+                partition_folder(position.partition),
+                format!("{POSITIONS_MAX} reads are waiting"),
+            );
+            return Err(StoreError::new(Operation::Get, &key, Cause::TimedOut, detail).into());
+        }
+        let displaced = state.misses.wait(position, waker);
+        drop(state);
+        displaced.into_iter().for_each(Waker::wake);
+        self.count(|metrics| metrics.cache_misses.increment(is_new.into()));
+        if is_new && !is_loading {
+            self.client.spawn(Arc::clone(self).serve(*request));
+        }
+        Ok(None)
+    }
+
+    async fn serve(self: Arc<Self>, request: CacheRead) {
+        let position = request.position();
+        let only = position..position.at(position.offset.next());
+        let trailer = match self.objects.find(&request.chain, position.offset).await {
+            Ok(trailer) => trailer,
+            Err(error) => return self.fail(only, &error),
+        };
+        let Some(entry) = trailer.blocks_from(position.offset).first() else {
+            return self.fail(only, &RemoteError::lost(&trailer));
+        };
+        if self.wait_for_memory(&request, entry).await {
+            self.finish(&request, entry, self.objects.block(&trailer, entry).await);
+        }
+    }
+
+    /// Returns false if another load serves the reader.
+    async fn wait_for_memory(&self, request: &CacheRead, entry: &BlockEntry) -> bool {
+        let _queue_turn = match request.purpose {
+            Purpose::Queue => Some(self.queue_line.lock().await),
+            Purpose::Consumer => None,
+        };
+        let mut turn = self.line.lock().await;
+        loop {
+            let claim = {
+                let mut state = self.state.locked();
+                if !state.misses.is_waiting(request.position()) {
+                    return false;
+                }
+                state.ledger.claim(
+                    request.position(),
+                    entry,
+                    request.purpose,
+                    Stage::Wanted,
+                    self.now(),
+                )
+            };
+            match claim {
+                Claim::Granted => return true,
+                Claim::Present => return false,
+                Claim::Full => sleep(MEMORY_POLL).await,
+                Claim::QueuesFull => {
+                    drop(turn);
+                    sleep(MEMORY_POLL).await;
+                    turn = self.line.lock().await;
+                }
+            }
+        }
+    }
+
+    /// Starts requests until `window` bytes from the offset `from` on are cached or being loaded.
+    async fn read_ahead(self: Arc<Self>, request: CacheRead, from: Offset, window: u64) {
+        loop {
+            let due = self.state.locked().ledger.next_ahead(request.position().at(from), window);
+            let Some((offset, bytes)) = due.filter(|(offset, _)| request.chain.contains(*offset))
+            else {
+                return;
+            };
+            // The reader will get the error when it arrives there.
+            let Ok(trailer) = self.objects.find(&request.chain, offset).await else { return };
+            let run = self.claim_run(&request, trailer.blocks_from(offset), bytes);
+            if run.is_empty() {
+                return;
+            }
+            self.client.spawn(Arc::clone(&self).load_run(request, trailer, run));
+        }
+    }
+
+    /// Claims the first blocks, for one request of about `bytes`. Takes no memory for which a load waits.
+    fn claim_run(
+        &self,
+        request: &CacheRead,
+        entries: &[BlockEntry],
+        bytes: u64,
+    ) -> Vec<BlockEntry> {
+        let is_queue_waiting =
+            request.purpose == Purpose::Queue && self.queue_line.try_lock().is_err();
+        let (Ok(_turn), false, Some(first)) =
+            (self.line.try_lock(), is_queue_waiting, entries.first())
+        else {
+            return Vec::new();
+        };
+        let (mut state, now) = (self.state.locked(), self.now());
+        let is_claimed = |entry: &&BlockEntry| {
+            (*entry == first || entry.range.end - first.range.start <= bytes)
+                && state.ledger.claim(request.position(), entry, request.purpose, Stage::Ahead, now)
+                    == Claim::Granted
+        };
+        entries.iter().take_while(is_claimed).cloned().collect()
+    }
+
+    async fn load_run(
+        self: Arc<Self>,
+        request: CacheRead,
+        trailer: Arc<Trailer>,
+        run: Vec<BlockEntry>,
+    ) {
+        let (Some(first), Some(last)) = (run.first(), run.last()) else { return };
+        let key = trailer.object.name.key(trailer.partition);
+        let mut rest =
+            match self.client.get(&key, Part::Range(first.range.start..last.range.end)).await {
+                Ok(content) => content.bytes,
+                Err(error) if matches!(error.cause, Cause::Missing | Cause::Short) => Bytes::new(),
+                Err(error) => {
+                    for entry in &run {
+                        self.finish(&request, entry, Err(error.clone().into()));
+                    }
+                    return;
+                }
+            };
+        for entry in &run {
+            let length = usize::try_from(entry.bytes()).unwrap_or(usize::MAX).min(rest.len());
+            // Copy the bytes, so that a slow reader of one block does not hold the whole run.
+            let block =
+                match Block::new(&trailer, entry, Bytes::copy_from_slice(&rest.split_to(length))) {
+                    Ok(block) => Ok(block),
+                    Err(_) => self.objects.block(&trailer, entry).await,
+                };
+            self.finish(&request, entry, block);
+        }
+    }
+
+    fn finish(&self, request: &CacheRead, entry: &BlockEntry, block: Result<Block, RemoteError>) {
+        let (position, now) = (request.position(), self.now());
+        let positions = position.at(entry.offsets.start)..position.at(entry.offsets.end);
+        if let Err(error) = &block {
+            self.report(error);
+        } else if request.purpose == Purpose::Queue {
+            self.count(|metrics| metrics.queue_read_bytes.increment(entry.bytes()));
+        }
+        let mut state = self.state.locked();
+        let wakers = state.misses.resolve(positions.clone(), block.as_ref().err(), now);
+        state.ledger.fill(positions.end, block.ok(), !wakers.is_empty(), now);
+        self.count(|metrics| metrics.cache_bytes.set(amount(state.ledger.bytes())));
+        drop(state);
+        wakers.into_iter().for_each(Waker::wake);
+    }
+
+    fn fail(&self, positions: Range<Position>, error: &RemoteError) {
+        self.report(error);
+        let wakers = self.state.locked().misses.resolve(positions, Some(error), self.now());
+        wakers.into_iter().for_each(Waker::wake);
+    }
+
+    fn report(&self, error: &RemoteError) {
+        if matches!(error, RemoteError::Damaged { .. }) {
+            self.count(|metrics| metrics.damaged_reads.increment(1));
+            tracing::error!("{error}");
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! The memory of the cache: which block may be loaded, which blocks are evicted for it, and how far a reader reads ahead.
+//! Reads no clock and sends no request.
+//!
+//! | a block that no response holds | is evicted for |
+//! |---|---|
+//! | was read to its end, or not touched for 10 s | any load, oldest first |
+//! | was read ahead, and is unread | a load for which a reader waits |
+//! | was read in part | the same, if the other blocks are not enough |
+//! | was loaded for a waiting reader, and is unread | no load, so that every load leads to progress |
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_storage::object::{Block, BlockEntry};
+
+const UNREAD_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// A smaller block counts with this size, which bounds the number of blocks.
+const CHARGE_MIN: u64 = 64 << 10;
+
+/// Read-ahead grows to this number of requests, of at most `REQUEST_BYTES_MAX` each.
+const REQUESTS_AHEAD: u64 = 4;
+const REQUEST_BYTES_MAX: u64 = 8 << 20;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    Consumer,
+    /// A retry may load a whole block for one record, so these loads get at most half of the cache.
+    Queue,
+}
+
+/// An offset of a partition. An attach may give an offset other records, but also starts a leader epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Position {
+    pub(super) partition: TopicPartition,
+    pub(super) leader_epoch: LeaderEpoch,
+    pub(super) offset: Offset,
+}
+
+impl Position {
+    pub(super) const fn at(self, offset: Offset) -> Self {
+        Self { offset, ..self }
+    }
+}
+
+/// The progress of a block's reader, in the order of eviction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    Finished,
+    Ahead,
+    Begun,
+    Wanted,
+}
+
+#[derive(Debug)]
+struct Slot {
+    first: Offset,
+    charge: u64,
+    purpose: Purpose,
+    /// `None` during the load.
+    block: Option<Arc<Block>>,
+    stage: Stage,
+    touched: Monotonic,
+    /// The bytes to keep ahead of this block; 0 until it was read to its end.
+    window: u64,
+}
+
+pub(super) enum Lookup {
+    Ready(Arc<Block>),
+    Loading,
+    Absent,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Claim {
+    /// The caller must load the block, and then call [`Ledger::fill`].
+    Granted,
+    Present,
+    Full,
+    /// Only queues have to wait.
+    QueuesFull,
+}
+
+#[derive(Debug)]
+pub(super) struct Ledger {
+    bytes_max: u64,
+    bytes: u64,
+    queue_bytes: u64,
+    /// By the end of their offsets.
+    slots: BTreeMap<Position, Slot>,
+}
+
+impl Ledger {
+    pub(super) const fn new(bytes_max: u64) -> Self {
+        Self { bytes_max, bytes: 0, queue_bytes: 0, slots: BTreeMap::new() }
+    }
+
+    pub(super) const fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// A reader asks for this position.
+    pub(super) fn look_up(&mut self, position: Position) -> Lookup {
+        let Some(slot) = self.end_of(position).and_then(|end| self.slots.get_mut(&end)) else {
+            return Lookup::Absent;
+        };
+        if slot.block.is_none() {
+            slot.stage = Stage::Wanted;
+        }
+        slot.block.clone().map_or(Lookup::Loading, Lookup::Ready)
+    }
+
+    /// A read from `position` has reached `next`. Returns the bytes to read ahead if it is the first read to finish the block.
+    pub(super) fn advance(
+        &mut self,
+        position: Position,
+        next: Offset,
+        now: Monotonic,
+    ) -> Option<u64> {
+        let end = self.end_of(position)?;
+        let previous =
+            self.slots.get(&end.at(self.slots.get(&end)?.first)).map_or(0, |it| it.window);
+        let slot = self.slots.get_mut(&end)?;
+        slot.touched = now;
+        slot.stage = if next < end.offset { Stage::Begun } else { Stage::Finished };
+        if slot.stage == Stage::Begun || slot.window > 0 {
+            return None;
+        }
+        let window_max = (REQUESTS_AHEAD * REQUEST_BYTES_MAX).min(self.bytes_max / 3);
+        slot.window = (2 * previous).min(window_max).max(slot.charge);
+        Some(slot.window)
+    }
+
+    /// The offset and the size of the next request that keeps `window` bytes ahead of `position`, if a request is due.
+    pub(super) fn next_ahead(&self, mut position: Position, window: u64) -> Option<(Offset, u64)> {
+        let (mut ahead, request) = (0, window / REQUESTS_AHEAD);
+        while ahead + request <= window {
+            let Some(end) = self.end_of(position) else { return Some((position.offset, request)) };
+            (position, ahead) = (end, ahead + self.slots.get(&end)?.charge);
+        }
+        None
+    }
+
+    /// Reserves memory for a block of the partition of `position`. `stage` is `Wanted` or `Ahead`.
+    pub(super) fn claim(
+        &mut self,
+        position: Position,
+        entry: &BlockEntry,
+        purpose: Purpose,
+        stage: Stage,
+        now: Monotonic,
+    ) -> Claim {
+        let end = position.at(entry.offsets.end);
+        if self.slots.contains_key(&end) {
+            return Claim::Present;
+        }
+        let charge = entry.bytes().max(CHARGE_MIN);
+        if purpose == Purpose::Queue && !self.make_room(charge, true, stage, now) {
+            return Claim::QueuesFull;
+        }
+        if !self.make_room(charge, false, stage, now) {
+            return Claim::Full;
+        }
+        self.bytes += charge;
+        self.queue_bytes += if purpose == Purpose::Queue { charge } else { 0 };
+        let first = entry.offsets.start;
+        self.slots.insert(
+            end,
+            Slot { first, charge, purpose, block: None, stage, touched: now, window: 0 },
+        );
+        assert!(
+            self.bytes <= self.bytes_max || self.slots.len() == 1,
+            "the cache exceeds its limit"
+        );
+        Claim::Granted
+    }
+
+    /// Ends the load of the block that ends at `end`; without a block if the load has failed.
+    pub(super) fn fill(
+        &mut self,
+        end: Position,
+        block: Option<Block>,
+        is_wanted: bool,
+        now: Monotonic,
+    ) {
+        match (self.slots.get_mut(&end), block) {
+            (Some(slot), Some(block)) => {
+                (slot.block, slot.touched) = (Some(Arc::new(block)), now);
+                slot.stage = if is_wanted { Stage::Wanted } else { slot.stage };
+            }
+            _ => self.remove(end),
+        }
+    }
+
+    fn end_of(&self, position: Position) -> Option<Position> {
+        let (end, slot) = self.slots.range((Excluded(position), Unbounded)).next()?;
+        (end.at(position.offset) == position && slot.first <= position.offset).then_some(*end)
+    }
+
+    /// Evicts blocks only if that is enough. A block above the limit needs all the memory.
+    fn make_room(&mut self, charge: u64, among_queues: bool, stage: Stage, now: Monotonic) -> bool {
+        let (used, limit) = if among_queues {
+            (self.queue_bytes, self.bytes_max / 2)
+        } else {
+            (self.bytes, self.bytes_max)
+        };
+        let mut excess = (used + charge).saturating_sub(limit).min(used);
+        if excess == 0 {
+            return true;
+        }
+        let is_free = |block: &Arc<Block>| Arc::strong_count(block) == 1 && !block.is_in_use();
+        let ranked = self.slots.iter().filter_map(|(end, slot)| {
+            let is_stale = now.since(slot.touched) >= UNREAD_TIME_MAX;
+            let rank = if is_stale { Stage::Finished } else { slot.stage };
+            let counts = !among_queues || slot.purpose == Purpose::Queue;
+            let may_go = counts && rank < stage && slot.block.as_ref().is_some_and(is_free);
+            may_go.then_some((rank, slot.touched, *end, slot.charge))
+        });
+        let mut victims: Vec<_> = ranked.collect();
+        if victims.iter().map(|(.., charge)| charge).sum::<u64>() < excess {
+            return false;
+        }
+        victims.sort_unstable();
+        for (_, _, end, charge) in victims {
+            if excess == 0 {
+                break;
+            }
+            self.remove(end);
+            excess = excess.saturating_sub(charge);
+        }
+        true
+    }
+
+    fn remove(&mut self, end: Position) {
+        let Some(slot) = self.slots.remove(&end) else { return };
+        self.bytes -= slot.charge;
+        self.queue_bytes -= if slot.purpose == Purpose::Queue { slot.charge } else { 0 };
+    }
+}

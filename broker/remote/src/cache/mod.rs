@@ -1,0 +1,13 @@
+//! The cache of blocks, through which consumers, queues and searches read remote records.
+//!
+//! `ledger.rs` decides which blocks get memory, `misses.rs` keeps the readers that wait, and `driver.rs` runs the loads.
+//!
+//! Invariants: a load reserves its bytes first, and they count until no response holds them; the reserved bytes exceed the
+//! limit only for a single block; queues have at most half of them; a read never waits for the store.
+
+mod driver;
+mod ledger;
+mod misses;
+
+pub use driver::{Cache, CacheRead};
+pub use ledger::Purpose;

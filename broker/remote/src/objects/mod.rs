@@ -1,0 +1,15 @@
+//! Finding, reading and verifying the objects of a partition.
+//!
+//! Uses no clock and starts no task. Over a store that replies at once every future is ready at once, so the simulator runs
+//! this code unchanged.
+
+mod error;
+mod loader;
+mod queries;
+mod times;
+mod walk;
+
+pub use error::RemoteError;
+pub(crate) use queries::check_range;
+pub use queries::{Depth, Objects, Oldest};
+pub use walk::Chain;

@@ -1,0 +1,201 @@
+//! The questions that brokers ask about the objects of a partition.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_protocol::{Isolation, Offset, TimestampMs, TopicPartition};
+use thalweg_storage::object::{
+    Block, BlockEntry, BlockRead, BuiltObject, ObjectList, ObjectRef, Trailer,
+};
+use thalweg_storage::{LogSlice, Read, ReadError, TimedOffset};
+
+use super::error::RemoteError;
+use super::loader::{Loader, load, load_trailer};
+use super::times;
+use super::walk::{Chain, Walk};
+use crate::store::{Cause, Condition, Part, Store, StoreError};
+
+/// The objects in a store. Cheap to clone; clones share their cache of trailers.
+#[derive(Clone, Debug)]
+pub struct Objects {
+    loader: Arc<Loader>,
+}
+
+/// The inputs of retention.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Oldest {
+    /// Up to 256 consecutive objects, from the object with the log start on.
+    pub objects: Vec<ObjectRef>,
+    /// The size of the batches in all later objects.
+    pub later_bytes: u64,
+    pub later_objects: u64,
+}
+
+impl Oldest {
+    /// The size of all remote batches.
+    pub fn bytes(&self) -> u64 {
+        self.objects.iter().map(|object| object.batch_bytes).sum::<u64>() + self.later_bytes
+    }
+}
+
+/// The part of an object that is verified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Depth {
+    Trailer,
+    /// All bytes.
+    Records,
+}
+
+impl Objects {
+    pub fn new(store: Arc<dyn Store>, trailer_bytes_max: usize) -> Self {
+        Self { loader: Arc::new(Loader::new(store, trailer_bytes_max)) }
+    }
+
+    pub fn store(&self) -> &Arc<dyn Store> {
+        &self.loader.store
+    }
+
+    /// Stores an object and reads its trailer back. After a failure, upload the same object again.
+    pub async fn upload(&self, built: &BuiltObject) -> Result<(), RemoteError> {
+        let key = built.object.name.key(built.partition);
+        self.store().put(&key, built.bytes.clone(), Condition::Always).await?;
+        self.verify(built.partition, &built.object, Depth::Trailer).await
+    }
+
+    /// The list that the next object gets.
+    pub async fn list_after(&self, chain: &Chain) -> Result<ObjectList, RemoteError> {
+        if chain.last.name.first <= chain.log_start {
+            return Ok(ObjectList::default().with(chain.last));
+        }
+        match self.loader.trailer(chain.partition, chain.last).await {
+            // One damaged object must not stop all later uploads.
+            Err(damaged @ RemoteError::Damaged { .. }) => {
+                let before = self.loader.predecessor(chain.partition, &chain.last).await?;
+                Ok(before.ok_or(damaged)?.list().with(chain.last))
+            }
+            loaded => Ok(loaded?.list()),
+        }
+    }
+
+    pub async fn oldest(&self, chain: &Chain) -> Result<Oldest, RemoteError> {
+        let mut walk = Walk::new(&self.loader, chain, chain.log_start);
+        let mut oldest =
+            Oldest { objects: walk.next().await?.into_iter().collect(), ..Oldest::default() };
+        for entry in walk.ahead.iter().rev() {
+            if entry.level == 0 && oldest.later_objects == 0 && oldest.objects.len() < 256 {
+                oldest.objects.push(entry.last);
+            } else {
+                oldest.later_bytes += entry.batch_bytes;
+                oldest.later_objects += entry.objects;
+            }
+        }
+        Ok(oldest)
+    }
+
+    /// All objects from the log start on. Fails if a list is damaged, so that the sweep never relies on a guess.
+    pub async fn all(&self, chain: &Chain) -> Result<Vec<ObjectRef>, RemoteError> {
+        let mut walk = Walk::new(&self.loader, chain, chain.log_start).strict();
+        let mut objects = Vec::new();
+        while let Some(object) = walk.next().await? {
+            objects.push(object);
+        }
+        Ok(objects)
+    }
+
+    /// The trailer of the object with `offset`, which must lie between the log start and the remote end.
+    pub async fn find(&self, chain: &Chain, offset: Offset) -> Result<Arc<Trailer>, RemoteError> {
+        assert!(chain.contains(offset), "offset {offset} is not in {chain:?}");
+        let object = Walk::new(&self.loader, chain, offset).next().await?;
+        self.loader.trailer(chain.partition, object.expect("objects leave no gap")).await
+    }
+
+    /// Loads a block for this read alone. Brokers use the [`Cache`](crate::Cache).
+    pub async fn read(&self, chain: &Chain, read: &BlockRead) -> Result<Read<LogSlice>, ReadError> {
+        check_range(chain, read.from)?;
+        let block = async {
+            let trailer = self.find(chain, read.from).await?;
+            let entry = trailer
+                .blocks_from(read.from)
+                .first()
+                .ok_or_else(|| RemoteError::lost(&trailer))?;
+            self.block(&trailer, entry).await
+        };
+        block.await.map_err(|error| error.into_read_error(read.from))?.read(read)
+    }
+
+    pub(crate) async fn block(
+        &self,
+        trailer: &Trailer,
+        entry: &BlockEntry,
+    ) -> Result<Block, RemoteError> {
+        self.loader.block(trailer, entry).await
+    }
+
+    /// Reads the object from the store, never from a cache, and reports its first damage.
+    pub async fn verify(
+        &self,
+        partition: TopicPartition,
+        object: &ObjectRef,
+        depth: Depth,
+    ) -> Result<(), RemoteError> {
+        let trailer = load_trailer(&**self.store(), partition, object).await?;
+        if depth == Depth::Trailer {
+            return Ok(());
+        }
+        for entry in &trailer.blocks {
+            self.block(&trailer, entry).await?;
+        }
+        let Some(keys) = trailer.keys else { return Ok(()) };
+        // A damaged index costs no offset, because searches then scan the object.
+        let (name, check) = (object.name, |run: Bytes| keys.verify(&run));
+        load(&**self.store(), name.key(partition), keys.range(), name.end..name.end, check).await
+    }
+
+    /// The first record with a timestamp of `time` or later; see [`Block::first_at_time`].
+    pub async fn offset_at_time(
+        &self,
+        chain: &Chain,
+        time: TimestampMs,
+        consumer: Option<Isolation>,
+    ) -> Result<Option<TimedOffset>, ReadError> {
+        times::first_at(&self.loader, chain, time, consumer).await
+    }
+
+    /// The record with the largest timestamp, or the first of several.
+    pub async fn max_timestamp(&self, chain: &Chain) -> Result<Option<TimedOffset>, ReadError> {
+        times::largest(&self.loader, chain).await
+    }
+
+    /// The base offsets of the object's batches that may have the key, in rising order. `None` if the object must be scanned,
+    /// because its index is absent or damaged.
+    pub async fn batches_with_key(
+        &self,
+        trailer: &Trailer,
+        key: &[u8],
+    ) -> Result<Option<Vec<Offset>>, StoreError> {
+        let Some(keys) = trailer.keys else { return Ok(None) };
+        let object = trailer.object.name.key(trailer.partition);
+        let lookup = async {
+            let slot = self.store().get(&object, Part::Range(keys.slot_range(key))).await?;
+            let Ok(bucket) = keys.bucket(key, &slot.bytes) else { return Ok(None) };
+            let entries = match bucket.range() {
+                range if range.is_empty() => Bytes::new(),
+                range => self.store().get(&object, Part::Range(range)).await?.bytes,
+            };
+            Ok::<_, StoreError>(bucket.batches(&entries).ok())
+        };
+        match lookup.await {
+            // The scan reports the damage.
+            Err(error) if matches!(error.cause, Cause::Missing | Cause::Short) => Ok(None),
+            found => found,
+        }
+    }
+}
+
+/// Only the head decides that an offset is out of range, never a missing object.
+pub(crate) fn check_range(chain: &Chain, offset: Offset) -> Result<(), ReadError> {
+    if chain.contains(offset) {
+        return Ok(());
+    }
+    Err(ReadError::OutOfRange { offset, log_start: chain.log_start, log_end: chain.last.name.end })
+}

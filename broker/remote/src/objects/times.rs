@@ -1,0 +1,89 @@
+//! Finds remote records by their time, from the lists and one block. Timestamps need not rise.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use thalweg_protocol::{Isolation, Offset, TimestampMs};
+use thalweg_storage::object::{BlockEntry, ListEntry, Trailer};
+use thalweg_storage::{ReadError, TimedOffset};
+
+use super::error::RemoteError;
+use super::loader::Loader;
+use super::walk::{Chain, Walk};
+
+pub(super) async fn first_at(
+    loader: &Loader,
+    chain: &Chain,
+    time: TimestampMs,
+    consumer: Option<Isolation>,
+) -> Result<Option<TimedOffset>, ReadError> {
+    let from = chain.log_start;
+    let failed = |error: RemoteError| error.into_read_error(from);
+    let mut walk = Walk::new(loader, chain, from).since(time);
+    while let Some(object) = walk.next().await.map_err(failed)? {
+        let trailer = loader.trailer(chain.partition, object).await.map_err(failed)?;
+        for entry in trailer.blocks_from(from) {
+            if entry.largest_timestamp < time {
+                continue;
+            }
+            let block = loader.block(&trailer, entry).await.map_err(failed)?;
+            if let Some(found) = block.first_at_time(from, time, consumer)? {
+                return Ok(Some(found));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// A range of offsets that may have the largest timestamp.
+enum Candidate {
+    Objects(ListEntry),
+    Block(Arc<Trailer>, BlockEntry),
+    Record(TimedOffset),
+}
+
+impl Candidate {
+    /// The best candidate sorts last. Candidates never overlap, so their ranks differ.
+    fn rank(&self) -> (TimestampMs, Reverse<Offset>) {
+        match self {
+            Self::Objects(entry) => (entry.largest_timestamp, Reverse(entry.first)),
+            Self::Block(_, entry) => (entry.largest_timestamp, Reverse(entry.offsets.start)),
+            Self::Record(record) => (record.timestamp, Reverse(record.offset)),
+        }
+    }
+}
+
+/// Refines the best candidate until it is a record. The time of a range is only a bound, because it may belong to a record
+/// below the log start.
+pub(super) async fn largest(
+    loader: &Loader,
+    chain: &Chain,
+) -> Result<Option<TimedOffset>, ReadError> {
+    let from = chain.log_start;
+    let failed = |error: RemoteError| error.into_read_error(from);
+    let walk = Walk::new(loader, chain, from);
+    let ranked = |candidate: Candidate| (candidate.rank(), candidate);
+    let mut candidates: BTreeMap<_, _> =
+        walk.ahead.iter().copied().map(Candidate::Objects).map(ranked).collect();
+    while let Some((_, best)) = candidates.pop_last() {
+        match best {
+            Candidate::Objects(entry) if entry.level > 0 => {
+                let parts = walk.expand(&entry).await.map_err(failed)?;
+                candidates.extend(parts.into_iter().map(Candidate::Objects).map(ranked));
+            }
+            Candidate::Objects(entry) => {
+                let trailer = loader.trailer(chain.partition, entry.last).await.map_err(failed)?;
+                let block =
+                    |entry: &BlockEntry| Candidate::Block(Arc::clone(&trailer), entry.clone());
+                candidates.extend(trailer.blocks_from(from).iter().map(block).map(ranked));
+            }
+            Candidate::Block(trailer, entry) => {
+                let block = loader.block(&trailer, &entry).await.map_err(failed)?;
+                candidates.extend(block.max_timestamp(from)?.map(Candidate::Record).map(ranked));
+            }
+            Candidate::Record(record) => return Ok(Some(record)),
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,101 @@
+//! The failures of a store, each with its remedy. The texts name no setting, because broker and commands each have their own.
+
+use std::fmt;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operation {
+    Put,
+    Get,
+    List,
+    Delete,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Cause {
+    #[error(
+        "the object does not exist; make sure that no expiry rule of the bucket deletes objects"
+    )]
+    Missing,
+    #[error("the object is shorter than it was written; restore it from a copy of the store")]
+    Short,
+    #[error("another writer has changed the object; let only one writer use this prefix")]
+    Conflict,
+    #[error(
+        "access is denied; check the credentials, their right to read, write, list and delete, and this machine's clock"
+    )]
+    Denied,
+    #[error("the bucket does not exist; create it, or correct the URL and the endpoint")]
+    NoBucket,
+    #[error("the bucket is in another region; set its region")]
+    WrongRegion,
+    #[error("the folder of the store does not exist; mount or create it, or correct the URL")]
+    NoFolder,
+    #[error(
+        "the store has neither this object nor a catalog; correct the prefix in the URL, or mount the folder"
+    )]
+    NoCatalog,
+    #[error("the store cannot be reached; check the endpoint and the network")]
+    Unreachable,
+    #[error(
+        "no trusted TLS connection is possible; check the endpoint, or name a file with the store's CA"
+    )]
+    Untrusted,
+    #[error(
+        "the request is for a host other than the store; give credentials, or allow the cloud identity"
+    )]
+    Forbidden,
+    #[error("the store did not respond in time; check its health and the network")]
+    TimedOut,
+    #[error("the store is throttling requests; raise its limits, or reduce its other load")]
+    Throttled,
+    #[error("the store is full; free space, raise its quota, or shorten the retention")]
+    Full,
+    #[error("the store has failed; see its own log")]
+    Failed,
+    #[error(
+        "the store rejects the request; check that the URL and the endpoint name a supported store"
+    )]
+    Rejected,
+}
+
+/// Never contains a secret: of a server's response, only status and error code are kept.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoreError {
+    pub operation: Operation,
+    pub key: String,
+    pub cause: Cause,
+    /// May be empty.
+    pub detail: String,
+}
+
+impl StoreError {
+    pub fn new(operation: Operation, key: &str, cause: Cause, detail: impl Into<String>) -> Self {
+        Self { operation, key: key.to_owned(), cause, detail: detail.into() }
+    }
+
+    /// Whether the same request may succeed soon, without the help of an administrator.
+    pub const fn is_transient(&self) -> bool {
+        matches!(
+            self.cause,
+            Cause::Unreachable | Cause::TimedOut | Cause::Throttled | Cause::Failed
+        )
+    }
+}
+
+impl fmt::Display for StoreError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verb = match self.operation {
+            Operation::Put => "write",
+            Operation::Get => "read",
+            Operation::List => "list",
+            Operation::Delete => "delete",
+        };
+        write!(f, "cannot {verb} /{} in the store", self.key)?;
+        if !self.detail.is_empty() {
+            write!(f, " ({})", self.detail)?;
+        }
+        write!(f, ": {}", self.cause)
+    }
+}
+
+impl std::error::Error for StoreError {}

@@ -1,0 +1,96 @@
+//! The four requests of a store.
+
+use std::fmt::Debug;
+use std::ops::Range;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+use super::error::StoreError;
+
+/// The request is sent when the future is first polled.
+pub type Reply<T> = BoxFuture<'static, Result<T, StoreError>>;
+
+/// Objects by key. Keys are relative to the store's prefix, with `/` between folders.
+///
+/// A store keeps what it has confirmed, and lists it at once. A write that has failed may still take effect, even much later.
+pub trait Store: Debug + Send + Sync + 'static {
+    /// Writes a whole object. Readers see all of the object or nothing.
+    fn put(&self, key: &str, bytes: Bytes, condition: Condition) -> Reply<Version>;
+
+    fn get(&self, key: &str, part: Part) -> Reply<Content>;
+
+    /// Lists one level of a folder; `""` is the top. A missing folder is empty.
+    fn list(&self, folder: &str) -> Reply<Listing>;
+
+    /// A missing object is no error.
+    fn delete(&self, key: &str) -> Reply<()>;
+}
+
+/// A write whose condition does not hold fails with [`Cause::Conflict`](super::Cause::Conflict).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Condition {
+    Always,
+    Absent,
+    Unchanged(Version),
+}
+
+/// Changes whenever an object gets another content.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Version {
+    pub(crate) tag: Option<String>,
+    /// GCS compares this number instead of the tag.
+    pub(crate) generation: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Part {
+    All,
+    /// Fails with [`Cause::Short`](super::Cause::Short) if the object ends before the range does.
+    Range(Range<u64>),
+    /// The last bytes, or all bytes of a shorter object.
+    Suffix(u64),
+}
+
+impl Part {
+    /// `None` if an object of this size lacks the part.
+    pub(crate) fn within(&self, object_bytes: u64) -> Option<Range<u64>> {
+        match self {
+            Self::All => Some(0..object_bytes),
+            Self::Range(range) => {
+                (range.start <= range.end && range.end <= object_bytes).then(|| range.clone())
+            }
+            Self::Suffix(bytes) => Some(object_bytes.saturating_sub(*bytes)..object_bytes),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Content {
+    pub bytes: Bytes,
+    /// The size of the whole object.
+    pub object_bytes: u64,
+    pub version: Version,
+}
+
+/// Both lists are sorted, and their names leave out the listed folder.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Listing {
+    pub objects: Vec<Listed>,
+    pub folders: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Listed {
+    pub name: String,
+    pub bytes: u64,
+}
+
+impl Listing {
+    pub(crate) fn sorted(mut self) -> Self {
+        self.objects.sort_unstable();
+        self.folders.sort_unstable();
+        self.folders.dedup();
+        self
+    }
+}

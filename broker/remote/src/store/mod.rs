@@ -1,0 +1,13 @@
+//! The interface of a store, its errors, and the client that adds deadlines and retries.
+
+mod client;
+mod error;
+mod interface;
+#[cfg(feature = "testing")]
+mod sim;
+
+pub use client::{Patience, StoreClient};
+pub use error::{Cause, Operation, StoreError};
+pub use interface::{Condition, Content, Listed, Listing, Part, Reply, Store, Version};
+#[cfg(feature = "testing")]
+pub use sim::{SimCounts, SimFaults, SimStore};

@@ -1,0 +1,147 @@
+//! The cache on a simulated clock. Each block counts as 64 KiB.
+
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset};
+use thalweg_storage::{LogSlice, Read, ReadError};
+use tokio::runtime::Handle;
+use tokio::time::{sleep, timeout};
+
+use super::fixture::{Fixture, next_good, read_from};
+use crate::{Cache, CacheRead, Chain, Patience, Purpose, StoreClient};
+
+const BLOCK: usize = 64 << 10;
+
+struct Bench {
+    fixture: Fixture,
+    chain: Chain,
+    cache: Cache,
+}
+
+impl Bench {
+    /// 100 blocks of two offsets each, in objects of 25 blocks, and a cache for `blocks` of them.
+    fn new(blocks: usize) -> Self {
+        let mut fixture = Fixture::new();
+        (0..100).for_each(|_| fixture.append(5, None));
+        let batch_bytes = usize::try_from(fixture.log.reader().bytes_on_disk()).unwrap() / 100;
+        fixture.upload(25 * batch_bytes + batch_bytes / 2, 1).unwrap();
+        fixture.store.set_delay(Duration::from_millis(30));
+        let store = Arc::new(fixture.store.clone());
+        let client = StoreClient::on(Handle::current(), store, Patience::default(), None);
+        Self {
+            chain: fixture.chain(0),
+            fixture,
+            cache: Cache::new(client, blocks * BLOCK * 8 / 7 + 8),
+        }
+    }
+
+    fn request(&self, from: i64, purpose: Purpose) -> CacheRead {
+        CacheRead {
+            chain: self.chain,
+            leader_epoch: LeaderEpoch::FIRST,
+            read: read_from(from),
+            purpose,
+        }
+    }
+
+    /// `None` if the read still waits after a minute.
+    async fn read_for(
+        &self,
+        from: i64,
+        purpose: Purpose,
+    ) -> Option<Result<Read<LogSlice>, ReadError>> {
+        timeout(Duration::from_mins(1), self.cache.read_waiting(&self.request(from, purpose)))
+            .await
+            .ok()
+    }
+
+    async fn read(&self, from: i64) -> Result<Read<LogSlice>, ReadError> {
+        self.read_for(from, Purpose::Consumer).await.expect("the read ends")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn readers_share_a_load_that_outlives_its_request() {
+    let bench = Bench::new(8);
+    let before = bench.fixture.store.counts().gets;
+    for from in [198, 199, 198] {
+        assert!(
+            bench
+                .cache
+                .read(&bench.request(from, Purpose::Consumer), Waker::noop())
+                .unwrap()
+                .is_none()
+        );
+    }
+    sleep(Duration::from_secs(1)).await;
+    let read = bench.cache.read(&bench.request(199, Purpose::Consumer), Waker::noop());
+    assert_eq!(read.unwrap().unwrap().next().get(), 200);
+    assert_eq!(bench.fixture.store.counts().gets - before, 2, "one trailer and one block");
+}
+
+#[tokio::test(start_paused = true)]
+async fn reading_ahead_saves_requests() {
+    let bench = Bench::new(64);
+    let before = bench.fixture.store.counts().gets;
+    for from in (0..200).step_by(2) {
+        assert_eq!(bench.read(from).await.unwrap().next().get(), from + 2);
+    }
+    assert!(bench.fixture.store.counts().gets - before < 25);
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_consumers_stay_within_the_limit() {
+    let bench = &Bench::new(4);
+    let consumers = (0..50).map(|consumer| async move {
+        for from in (4 * consumer..200).step_by(2).take(10) {
+            let response = bench.read(from).await.unwrap();
+            sleep(Duration::from_millis(100)).await;
+            assert_eq!(response.next().get(), from + 2);
+            assert!(bench.cache.bytes() <= 4 * BLOCK as u64);
+        }
+    });
+    join_all(consumers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn memory_counts_until_the_response_is_sent() {
+    let bench = Bench::new(1);
+    let response = bench.read(0).await.unwrap();
+    assert!(bench.read_for(100, Purpose::Consumer).await.is_none());
+    drop(response);
+    bench.read(100).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn queues_get_half_and_hold_up_no_consumer() {
+    let bench = Bench::new(4);
+    let held = (bench.read_for(0, Purpose::Queue).await, bench.read_for(20, Purpose::Queue).await);
+    assert!(held.0.is_some() && held.1.is_some());
+    assert!(bench.read_for(40, Purpose::Queue).await.is_none());
+    bench.read(60).await.unwrap();
+    drop(held);
+    bench.read_for(40, Purpose::Queue).await.unwrap().unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn hanging_store_gives_a_retriable_error() {
+    let bench = Bench::new(8);
+    bench.fixture.store.set_hanging(true);
+    assert_eq!(bench.read(0).await.unwrap_err().code(), ErrorCode::StorageOffline);
+    bench.fixture.store.set_hanging(false);
+    assert_eq!(bench.cache.time_at(&bench.chain, Offset::ZERO), None);
+    sleep(Duration::from_secs(2)).await;
+    assert!(bench.cache.time_at(&bench.chain, Offset::ZERO).is_some());
+    bench.read(0).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn damaged_block_names_the_next_good_offset() {
+    let bench = Bench::new(8);
+    bench.fixture.flip(0, 3);
+    assert_eq!(next_good(&bench.read(1).await.unwrap_err()), Some(2));
+    bench.read(2).await.unwrap();
+}

@@ -1,0 +1,142 @@
+//! Objects give the same answers as the log from which they were built.
+
+use thalweg_protocol::{ErrorCode, Isolation, Offset};
+use thalweg_storage::fs::FileSystem;
+use thalweg_storage::object::{BlockRead, ObjectRequest};
+use thalweg_storage::{FileKind, FileName};
+
+use super::fixture::{Fixture, NOW, next_good, now, read_from};
+
+fn with_transactions() -> Fixture {
+    let mut fixture = Fixture::new();
+    (0..20).for_each(|round| fixture.append_transactions(2 * round));
+    fixture.upload(400, 200).unwrap();
+    fixture
+}
+
+/// Each object has one batch of two records.
+fn with_objects(count: usize) -> Fixture {
+    let mut fixture = Fixture::new();
+    (0..count).for_each(|_| fixture.append(5, None));
+    fixture.upload(1, 1).unwrap();
+    fixture
+}
+
+#[test]
+fn reads_have_the_batches_and_aborts_of_the_log() {
+    let fixture = with_transactions();
+    let (chain, reader) = (fixture.chain(0), fixture.log.reader());
+    let mut aborts = 0;
+    for from in 0..280 {
+        let read = BlockRead { bytes_max: 1, ..read_from(from) };
+        let remote = now(fixture.objects.read(&chain, &read)).unwrap();
+        let local = reader.read_committed(read.from, 1, read.below, true).unwrap();
+        assert_eq!(&remote.bytes().to_bytes().unwrap(), local.bytes(), "offset {from}");
+        assert_eq!(
+            (remote.next(), remote.aborted()),
+            (local.next(), local.aborted()),
+            "offset {from}"
+        );
+        aborts += remote.aborted().len();
+    }
+    assert!(aborts > 0);
+}
+
+#[test]
+fn times_are_found_as_in_the_log() {
+    let fixture = with_transactions();
+    let (chain, reader) = (fixture.chain(0), fixture.log.reader());
+    let end = reader.log_end();
+    for time in (-110..240).map(|ms| NOW.plus(ms)) {
+        let remote =
+            |consumer| now(fixture.objects.offset_at_time(&chain, time, consumer)).unwrap();
+        assert_eq!(remote(None), reader.offset_at_time(time, end).unwrap());
+        for isolation in [Isolation::ReadCommitted, Isolation::ReadUncommitted] {
+            assert_eq!(
+                remote(Some(isolation)),
+                reader.record_at_time(time, end, isolation).unwrap()
+            );
+        }
+    }
+    assert_eq!(
+        now(fixture.objects.max_timestamp(&chain)).unwrap(),
+        reader.max_timestamp(end).unwrap()
+    );
+    let first = now(fixture.objects.offset_at_time(&fixture.chain(101), NOW.plus(-500), None));
+    assert_eq!(first.unwrap().unwrap().offset.get(), 101);
+}
+
+#[test]
+fn collapsed_lists_reach_every_object() {
+    let fixture = with_objects(600);
+    let (chain, objects) = (fixture.chain(21), &fixture.objects);
+    let expected: Vec<_> = fixture.built[10..].iter().map(|it| it.object).collect();
+    assert_eq!(now(objects.all(&chain)).unwrap(), expected);
+    let oldest = now(objects.oldest(&chain)).unwrap();
+    assert_eq!((&oldest.objects[..], oldest.later_objects), (&expected[..246], 344));
+    assert_eq!(oldest.bytes(), expected.iter().map(|it| it.batch_bytes).sum::<u64>());
+    assert_eq!(now(objects.list_after(&chain)).unwrap(), fixture.built[599].list);
+    for index in [10, 255, 256, 511, 512, 599] {
+        let (object, before) = (fixture.built[index].object, fixture.store.counts().gets);
+        assert_eq!(now(objects.find(&chain, object.name.first.next())).unwrap().object, object);
+        assert!(fixture.store.counts().gets - before <= 3);
+    }
+}
+
+#[test]
+fn missing_object_costs_only_its_own_offsets() {
+    let fixture = with_objects(5);
+    fixture.store.set_object(&fixture.key(4), None);
+    let read = |from| now(fixture.objects.read(&fixture.chain(0), &read_from(from)));
+    assert_eq!(read(2).unwrap().next().get(), 4);
+    assert_eq!(next_good(&read(8).unwrap_err()), Some(10));
+    assert_eq!(now(fixture.objects.list_after(&fixture.chain(0))).unwrap(), fixture.built[4].list);
+    assert!(now(fixture.objects.all(&fixture.chain(0))).is_err());
+}
+
+#[test]
+fn wrong_store_is_not_taken_for_damage() {
+    let fixture = with_objects(2);
+    for key in fixture.store.keys() {
+        fixture.store.set_object(&key, None);
+    }
+    let error = now(fixture.objects.read(&fixture.chain(0), &read_from(0))).unwrap_err();
+    assert_eq!(error.code(), ErrorCode::StorageOffline);
+    assert!(error.to_string().contains("correct the prefix"), "{error}");
+}
+
+#[test]
+fn key_lookup_needs_two_requests() {
+    let mut fixture = Fixture::new();
+    (0..12).for_each(|_| fixture.append(5, None));
+    fixture.upload(1 << 20, 200).unwrap();
+    let trailer = now(fixture.objects.find(&fixture.chain(0), Offset::ZERO)).unwrap();
+    let find = |key: &[u8]| now(fixture.objects.batches_with_key(&trailer, key)).unwrap();
+    let before = fixture.store.counts().gets;
+    assert_eq!(find(b"2"), Some([2, 12, 22].map(Offset::new).to_vec()));
+    assert_eq!(fixture.store.counts().gets - before, 2);
+    assert_eq!(find(b"absent"), Some(Vec::new()));
+    fixture.flip(0, usize::try_from(trailer.keys.unwrap().range().end).unwrap() - 1);
+    assert_eq!(find(b"2"), None);
+}
+
+#[test]
+fn fresh_damage_is_stored_as_a_lost_range() {
+    let mut fixture = Fixture::new();
+    (0..3).for_each(|_| fixture.append(1_000, None));
+    let reader = fixture.log.reader();
+    reader.expire_recent_batches();
+    reader.expire_recent_batches();
+    let path = FileName::new(Offset::ZERO, FileKind::Log).path(reader.folder());
+    fixture.disk.open(&path).unwrap().write_at(3_000, &[b"damage"]).unwrap();
+    assert_eq!(next_good(&fixture.upload(1 << 20, 200).unwrap_err()), Some(4));
+    let offsets = Offset::new(2)..Offset::new(4);
+    let lost =
+        fixture.with_request(1, 1, |it| reader.build_lost_object(&ObjectRequest { offsets, ..it }));
+    assert!(lost.object.is_lost() && !lost.object.is_gap());
+    fixture.keep(lost);
+    fixture.upload(1 << 20, 200).unwrap();
+    let read = |from| now(fixture.objects.read(&fixture.chain(0), &read_from(from)));
+    assert_eq!((read(0).unwrap().next().get(), read(4).unwrap().next().get()), (2, 6));
+    assert_eq!(next_good(&read(3).unwrap_err()), Some(4));
+}

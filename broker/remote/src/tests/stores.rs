@@ -1,0 +1,181 @@
+//! One behaviour suite for all stores, and the errors of each.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tempfile::TempDir;
+use thalweg_harness::s3::{BUCKET, CREDENTIALS, Fault, S3Mock};
+use tokio::runtime::Handle;
+
+use crate::{
+    Backend, Cause, Condition, Listed, Listing, Part, Patience, SimFaults, SimStore, Store,
+    StoreClient, StoreOptions,
+};
+
+async fn suite(store: &dyn Store) {
+    let put = |key, text: &'static str, condition| store.put(key, text.into(), condition);
+    assert_eq!(store.list("").await.unwrap(), Listing::default());
+    assert_eq!(store.get("a/x", Part::All).await.unwrap_err().cause, Cause::Missing);
+    for key in ["a/x", "a/sub/y", "a/b", "ab/z"] {
+        put(key, "0123456789", Condition::Always).await.unwrap();
+    }
+    let parts = [
+        (Part::All, "0123456789"),
+        (Part::Range(2..5), "234"),
+        (Part::Range(4..4), ""),
+        (Part::Suffix(2), "89"),
+        (Part::Suffix(99), "0123456789"),
+    ];
+    for (part, expected) in parts {
+        let content = store.get("a/x", part).await.unwrap();
+        assert_eq!((content.bytes, content.object_bytes), (Bytes::from(expected), 10));
+    }
+    for range in [8..11, 10..12, 20..30] {
+        assert_eq!(store.get("a/x", Part::Range(range)).await.unwrap_err().cause, Cause::Short);
+    }
+    let objects = ["b", "x"].map(|name| Listed { name: name.to_owned(), bytes: 10 }).to_vec();
+    assert_eq!(
+        store.list("a").await.unwrap(),
+        Listing { objects, folders: vec!["sub".to_owned()] }
+    );
+    assert_eq!(store.list("").await.unwrap().folders, ["a", "ab"]);
+
+    let first = put("a/m", "one", Condition::Absent).await.unwrap();
+    assert_eq!(put("a/m", "no", Condition::Absent).await.unwrap_err().cause, Cause::Conflict);
+    put("a/m", "second", Condition::Unchanged(first.clone())).await.unwrap();
+    assert_eq!(
+        put("a/m", "no", Condition::Unchanged(first.clone())).await.unwrap_err().cause,
+        Cause::Conflict
+    );
+    let read = store.get("a/m", Part::All).await.unwrap();
+    assert_eq!(read.bytes, "second");
+    put("a/m", "", Condition::Unchanged(read.version)).await.unwrap();
+    for _ in 0..2 {
+        store.delete("a/m").await.unwrap();
+    }
+    assert_eq!(
+        put("a/m", "no", Condition::Unchanged(first)).await.unwrap_err().cause,
+        Cause::Conflict
+    );
+    assert_eq!(store.list("a").await.unwrap().objects.len(), 2);
+}
+
+fn mocked() -> (S3Mock, TempDir, StoreOptions) {
+    let (mock, folder) = (S3Mock::start().unwrap(), TempDir::new().unwrap());
+    let path = folder.path().join("credentials");
+    std::fs::write(&path, CREDENTIALS).unwrap();
+    let options = StoreOptions {
+        url: format!("s3://{BUCKET}/cluster/one"),
+        endpoint: Some(mock.endpoint()),
+        credentials_file: Some(path),
+        ..StoreOptions::default()
+    };
+    (mock, folder, options)
+}
+
+#[tokio::test]
+async fn simulated_store_passes_the_suite() {
+    suite(&SimStore::new(1)).await;
+}
+
+#[tokio::test]
+async fn folder_passes_the_suite_once_it_is_mounted() {
+    let parent = TempDir::new().unwrap();
+    let folder = parent.path().join("store");
+    let url = format!("file://{}", folder.display());
+    let store = Backend::open(&StoreOptions { url, ..StoreOptions::default() }).unwrap();
+    let error = store.put("a/x", Bytes::new(), Condition::Always).await.unwrap_err();
+    assert_eq!(error.cause, Cause::NoFolder);
+    std::fs::create_dir(folder).unwrap();
+    suite(&store).await;
+}
+
+#[tokio::test]
+async fn mock_of_s3_passes_the_suite() {
+    let (mock, _folder, options) = mocked();
+    let store =
+        StoreClient::start(Arc::new(Backend::open(&options).unwrap()), Patience::default(), None)
+            .unwrap();
+    suite(&store).await;
+    assert!(mock.keys().iter().all(|key| key.starts_with("cluster/one/")));
+    for number in 0..150 {
+        store.put(&format!("many/{number}"), Bytes::new(), Condition::Always).await.unwrap();
+    }
+    assert_eq!(store.list("many").await.unwrap().objects.len(), 150);
+    assert!(mock.connections() < 10, "connections are reused");
+}
+
+#[test]
+#[ignore = "needs SeaweedFS"]
+fn seaweedfs_passes_the_suite() {
+    let variable = |name| std::env::var(format!("THALWEG_TEST_S3_{name}")).ok();
+    let Some(url) = variable("URL") else {
+        // The script starts the server, and runs this test again with the variables.
+        let mut script =
+            std::process::Command::new(thalweg_harness::golden::folder("scripts/seaweedfs.sh"));
+        script.arg(std::env::current_exe().unwrap());
+        let output = script.args(["--ignored", "seaweedfs_passes_the_suite"]).output().unwrap();
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        return assert!(output.status.success() && text.contains("1 passed"), "{text}");
+    };
+    let endpoint = Some(variable("ENDPOINT").unwrap());
+    let credentials_file = Some(variable("CREDENTIALS_FILE").unwrap().into());
+    let backend =
+        Backend::open(&StoreOptions { url, endpoint, credentials_file, ..StoreOptions::default() });
+    let store = StoreClient::start(Arc::new(backend.unwrap()), Patience::default(), None).unwrap();
+    tokio::runtime::Runtime::new().unwrap().block_on(suite(&store));
+}
+
+#[tokio::test]
+async fn failures_of_s3_name_their_cause() {
+    let (mock, _folder, options) = mocked();
+    let store = Arc::new(Backend::open(&options).unwrap());
+    for (fault, cause) in [
+        (Fault::Deny, Cause::Denied),
+        (Fault::Throttle, Cause::Throttled),
+        (Fault::Full, Cause::Full),
+    ] {
+        mock.set_fault(fault);
+        assert_eq!(store.put("x", Bytes::new(), Condition::Always).await.unwrap_err().cause, cause);
+    }
+    mock.set_fault(Fault::Hang);
+    let patience = Patience { attempt: Duration::from_millis(50), total: Duration::ZERO };
+    let client = StoreClient::on(Handle::current(), store, patience, None);
+    assert_eq!(client.list("catalog").await.unwrap_err().cause, Cause::TimedOut);
+    mock.set_fault(Fault::None);
+    let other = Backend::open(&StoreOptions { url: "s3://other".to_owned(), ..options }).unwrap();
+    assert_eq!(other.get("x", Part::All).await.unwrap_err().cause, Cause::NoBucket);
+}
+
+#[tokio::test]
+async fn credentials_are_reloaded_and_never_shown() {
+    let (_mock, _folder, options) = mocked();
+    let write = |text| std::fs::write(options.credentials_file.as_ref().unwrap(), text).unwrap();
+    write("AWS_ACCESS_KEY_ID=hidden\nAWS_SECRET_ACCESS_KEY=hidden");
+    let store = Backend::open(&options).unwrap();
+    let error = store.list("").await.unwrap_err();
+    assert_eq!(error.cause, Cause::Denied);
+    assert!(!format!("{error} {error:?} {store:?}").contains("hidden"));
+    write(CREDENTIALS);
+    store.reload().unwrap();
+    write("");
+    assert_eq!(store.reload().unwrap_err().option, "credentials_file");
+    store.list("").await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeated_write_is_no_conflict_with_itself() {
+    let store = SimStore::new(1);
+    store.set_faults(SimFaults { refused: 20, unconfirmed: 30, late: 10, damaged: 0 });
+    let client =
+        StoreClient::on(Handle::current(), Arc::new(store.clone()), Patience::default(), None);
+    for number in 0..30 {
+        client.put(&number.to_string(), "mine".into(), Condition::Absent).await.unwrap();
+    }
+    assert!(store.counts().gets > 0 && store.apply_late());
+    assert_eq!(
+        client.put("0", "other".into(), Condition::Absent).await.unwrap_err().cause,
+        Cause::Conflict
+    );
+}
