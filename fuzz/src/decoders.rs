@@ -21,7 +21,7 @@ pub use decoder::Decoder;
 
 /// All decoders.
 pub fn all() -> Vec<Decoder> {
-    [wire::all(), kafka::all(), sasl::all(), batch::all(), storage::all()]
+    [wire::all(), kafka::all(), sasl::all(), batch::all(), storage::all(), object::all()]
         .into_iter()
         .flatten()
         .collect()
