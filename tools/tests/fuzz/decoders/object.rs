@@ -10,13 +10,12 @@ use super::{Decoder, golden};
 
 pub(super) fn all() -> Vec<Decoder> {
     let objects = golden::files("broker/storage/tests/golden", ".object");
-    vec![Decoder::quick("object", objects, |bytes| drop(mend(bytes)), object)]
+    vec![Decoder::quick("object", objects, |bytes| mend(bytes).unwrap_or_default(), object)]
 }
 
-/// Sets the correct checksum in each section of the trailer.
-fn mend(bytes: &mut [u8]) -> Option<Range<usize>> {
-    let start = bytes.len().checked_sub(Trailer::length(bytes).ok()? as usize)?;
-    let mut section = start;
+/// Sets the correct checksum in each section of the trailer, as far as the sections can be found.
+fn mend(bytes: &mut [u8]) -> Option<()> {
+    let mut section = bytes.len().checked_sub(Trailer::length(bytes).ok()? as usize)?;
     while section + FOOTER_BYTES < bytes.len() {
         let length = u32::from_be_bytes(*bytes.get(section + 6..)?.first_chunk()?) as usize;
         let content = bytes.get(section + 10..section + 10 + length)?;
@@ -24,7 +23,7 @@ fn mend(bytes: &mut [u8]) -> Option<Range<usize>> {
         bytes[section + 2..section + 6].copy_from_slice(&crc.to_be_bytes());
         section += 10 + length;
     }
-    Some(start..section)
+    Some(())
 }
 
 fn object(bytes: &[u8]) -> bool {
