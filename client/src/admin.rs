@@ -10,6 +10,7 @@ mod groups;
 mod membership;
 mod moves;
 mod queues;
+mod remote;
 mod survey;
 mod topic;
 mod transactions;
@@ -35,6 +36,10 @@ pub use groups::{GroupListing, PlannedReset, ResetTo};
 pub use membership::VoterChoice;
 pub use moves::{AlterCluster, PartitionMove};
 pub use queues::{GroupSetting, NewQueue};
+pub use remote::{
+    AttachRemote, BrokerStore, PartitionTiers, RemoteAttachment, RemoteCatalog, RemoteDamage,
+    RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets,
+};
 pub use survey::{BrokerClock, ClusterSurvey};
 pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, ListedOffset, NewTopic, TopicListing};
 pub use transactions::TransactionListing;

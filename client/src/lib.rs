@@ -116,11 +116,12 @@ pub use thalweg_protocol::{
 };
 
 pub use admin::{
-    Admin, AlterCluster, AlterTopic, AlteredAccess, BatchPosition, BrokerClock, BrokerSecurity,
-    BrokerSetting, ClusterSurvey, CompactionStatus, CreatedTopic, GroupDetails, GroupListing,
-    GroupSetting, LeaderChoice, ListedOffset, NewQueue, NewTopic, OfflineReplica, PartitionMove,
-    PlannedReset, QueuePartition, ResetTo, StableEnd, StoredBatches, TopicListing,
-    TransactionListing, VoterChoice,
+    Admin, AlterCluster, AlterTopic, AlteredAccess, AttachRemote, BatchPosition, BrokerClock,
+    BrokerSecurity, BrokerSetting, BrokerStore, ClusterSurvey, CompactionStatus, CreatedTopic,
+    GroupDetails, GroupListing, GroupSetting, LeaderChoice, ListedOffset, NewQueue, NewTopic,
+    OfflineReplica, PartitionMove, PartitionTiers, PlannedReset, QueuePartition, RemoteAttachment,
+    RemoteCatalog, RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets,
+    ResetTo, StableEnd, StoredBatches, TopicListing, TransactionListing, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;

@@ -50,7 +50,7 @@ pub struct OfflineReplica {
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// The response of one broker.
-type Answer<R> = (BrokerId, Result<<R as Request>::Response, CallError>);
+pub(super) type Answer<R> = (BrokerId, Result<<R as Request>::Response, CallError>);
 
 impl Admin {
     /// The lag of followers behind their leaders; of all topics if `names` is `None`. Partitions
@@ -249,7 +249,10 @@ impl Admin {
     }
 
     /// Sends a request to all live brokers in parallel.
-    async fn ask_all<R: Request>(&self, request: &R) -> Result<Vec<Answer<R>>, AdminError> {
+    pub(super) async fn ask_all<R: Request>(
+        &self,
+        request: &R,
+    ) -> Result<Vec<Answer<R>>, AdminError> {
         let brokers_only = MetadataRequest { names: Some(Vec::new()), ids: Vec::new() };
         let brokers = self
             .router

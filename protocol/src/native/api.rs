@@ -168,6 +168,14 @@ apis! {
     StartQueue(StartQueueRequest) = 82, "start_queue", 0..=0;
     /// Lists or changes the settings of a group.
     GroupSettings(GroupSettingsRequest) = 83, "group_settings", 0..=0;
+    /// The parts of partitions that are on the disks and in the store.
+    DescribeTiers(DescribeTiersRequest) = 90, "describe_tiers", 0..=0;
+    /// The state of the store, its catalog and the last sweep.
+    DescribeRemote(DescribeRemoteRequest) = 91, "describe_remote", 0..=0;
+    /// Checks the objects of a partition in the store.
+    VerifyRemote(VerifyRemoteRequest) = 92, "verify_remote", 0..=0;
+    /// Attaches the store after a loss of metadata.
+    AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 0..=0;
 }
 
 message! {

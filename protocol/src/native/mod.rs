@@ -7,6 +7,7 @@ mod access;
 mod alter_access;
 mod alter_topics;
 mod api;
+mod attach_remote;
 mod authenticate;
 mod broker_settings;
 mod check_cluster;
@@ -23,7 +24,9 @@ mod describe_access;
 mod describe_cluster;
 mod describe_groups;
 mod describe_moves;
+mod describe_remote;
 mod describe_replicas;
+mod describe_tiers;
 mod describe_topics;
 mod describe_transaction;
 mod drain_broker;
@@ -60,12 +63,14 @@ mod shard_call;
 mod start_queue;
 mod stray_replicas;
 mod upgrade_cluster;
+mod verify_remote;
 mod voters;
 mod wire;
 
 pub use alter_access::{AccessChange, AlterAccessRequest, AlterAccessResponse};
 pub use alter_topics::{AlterTopic, AlterTopicsRequest, AlterTopicsResponse, ConfigChange};
 pub use api::{Api, ApiRange, Request};
+pub use attach_remote::{AttachRemoteRequest, AttachRemoteResponse, ReplacedRecords};
 pub use authenticate::{AuthenticateRequest, AuthenticateResponse};
 pub use broker_settings::{AppliedSetting, BrokerSettingsRequest, BrokerSettingsResponse};
 pub use check_cluster::{CheckClusterRequest, CheckClusterResponse, Finding};
@@ -102,9 +107,15 @@ pub use describe_moves::{
     BalancerState, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain, DescribedMove,
     Obstacle,
 };
+pub use describe_remote::{
+    DescribeRemoteRequest, DescribeRemoteResponse, DescribedCatalog, DescribedSweep,
+};
 pub use describe_replicas::{
     DescribeReplicasRequest, DescribeReplicasResponse, FollowerProgress, ReplicatedPartition,
     ReplicatedTopic,
+};
+pub use describe_tiers::{
+    BlockingTransaction, DescribeTiersRequest, DescribeTiersResponse, TieredPartition, TieredTopic,
 };
 pub use describe_topics::{
     ConfigSource, DescribeTopicsRequest, DescribeTopicsResponse, DescribedConfig,
@@ -183,5 +194,6 @@ pub use shard_call::{ShardCallRequest, ShardCallResponse};
 pub use start_queue::{StartQueueRequest, StartQueueResponse};
 pub use stray_replicas::{StrayId, StrayReplica, StrayReplicasRequest, StrayReplicasResponse};
 pub use upgrade_cluster::{UpgradeClusterRequest, UpgradeClusterResponse};
+pub use verify_remote::{DamagedObject, VerifyRemoteRequest, VerifyRemoteResponse};
 pub use voters::{DescribedVoter, VotersRequest, VotersResponse};
 pub use wire::{ApiError, Wire};

@@ -23,6 +23,7 @@ use super::find_samples;
 use super::group_samples;
 use super::move_samples;
 use super::queue_samples;
+use super::remote_samples;
 use super::samples;
 use super::transaction_samples;
 use super::vectors::{self, Kind};
@@ -176,6 +177,14 @@ fn queue_requests_match_vectors() {
     check(queue_samples::group_settings());
     check_version("describe_groups_1", 1, queue_samples::describe_groups_1());
     check_version("list_groups_1", 1, queue_samples::list_groups_1());
+}
+
+#[test]
+fn remote_requests_match_vectors() {
+    check(remote_samples::describe_tiers());
+    check(remote_samples::describe_remote());
+    check(remote_samples::verify_remote());
+    check(remote_samples::attach_remote());
 }
 
 #[test]

@@ -19,6 +19,7 @@ mod move_samples;
 mod queue_samples;
 mod random;
 mod ranges;
+mod remote_samples;
 mod samples;
 mod transaction_samples;
 mod vectors;

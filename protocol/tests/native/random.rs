@@ -474,6 +474,28 @@ messages! {
     GroupSettingsRequest { group, changes }
     GroupSettingsResponse { settings }
     GroupSettingValue { key, value, is_default, doc }
+    DescribeTiersRequest { names }
+    DescribeTiersResponse { topics }
+    TieredTopic { topic, name, partitions }
+    TieredPartition {
+        partition, leader_epoch, log_start, local_start, remote_end, saved_end, remote_bytes,
+        backlog_bytes, backlog_ms, transaction, problem,
+    }
+    BlockingTransaction { producer, first_offset }
+    DescribeRemoteRequest {}
+    DescribeRemoteResponse {
+        broker, url, state, problem, newest_catalog, own_catalog, awaiting_topics, sweep,
+    }
+    DescribedCatalog { name, time }
+    DescribedSweep { time, deleted_objects, missing_objects, unknown_folders, problem }
+    VerifyRemoteRequest { topic, partition, from, records }
+    VerifyRemoteResponse { next, objects, bytes, damaged }
+    DamagedObject { key, start, end, problem }
+    AttachRemoteRequest { take_over, ignore_catalog, validate_only }
+    AttachRemoteResponse {
+        catalog, is_changed, is_adopted, partitions, created_topics, skipped_topics, replaced,
+    }
+    ReplacedRecords { topic, partition, start, end }
     ReplicaFetchRequest {
         broker, broker_epoch, session, sequence, wait_ms_max, bytes_max, catch_up_bytes_max, topics,
         forgotten,
