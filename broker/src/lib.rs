@@ -14,6 +14,7 @@ pub mod coordinator;
 mod frontend;
 pub mod replication;
 mod server;
+pub mod tiering;
 
 pub use thalweg_auth as auth;
 use thalweg_base::transport;

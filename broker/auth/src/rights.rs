@@ -143,6 +143,16 @@ impl Rights {
         Err(Denied::new(principal, operation, resource, Remedy::SuperUserForKeys))
     }
 
+    /// Checks that the caller may attach the store, which replaces the history of topics. No ACL allows that.
+    pub fn require_for_store(&self, request: &str) -> Result<(), Denied> {
+        let (operation, resource) = (Operation::Alter, Resource::Cluster);
+        if !self.is_restricted() {
+            return self.conclude(self.bypasses_acls(), request, operation, resource);
+        }
+        self.audit(AuditOutcome::Denied, request, operation, resource);
+        Err(Denied::new(&self.identity.principal, operation, resource, Remedy::SuperUserForStore))
+    }
+
     /// Audits that the keys of all passwords are sent, or the cause for which they are refused despite the right.
     pub fn audit_export(&self, request: &str, refusal: Option<&str>) {
         let outcome = if refusal.is_some() { AuditOutcome::Denied } else { AuditOutcome::Allowed };

@@ -86,6 +86,7 @@ pub(crate) fn check(image: &Image, contact: &Contact, stop: Option<BrokerId>) ->
         // Only a warning, because the brokers differ during every rolling change of their files.
         let warning = |found: &Disagreement| Finding::new(Disagreement::CODE, found.message());
         result.warnings.extend(image.settings().disagreements().iter().map(warning));
+        check.store(&mut result);
     }
     // Before a stop, the state of other brokers only explains the problems.
     if stop.is_none() || !result.passes() {
@@ -135,6 +136,21 @@ impl Check<'_> {
             return None;
         };
         Some(Finding::new(code, format!("broker {} {state}", broker.id)))
+    }
+
+    fn store(&self, result: &mut CheckResult) {
+        let tiering = self.image.tiering();
+        let topics = tiering.claim().awaiting.len();
+        if topics > 0 {
+            let message = format!(
+                "{topics} tiered topics get no leaders until the store is attached: run `thalweg remote attach`"
+            );
+            result.problems.push(Finding::new("store-awaited", message));
+        }
+        // Only a warning: producers and consumers go on, and no other broker is needed more because of it.
+        result.warnings.extend(tiering.problems().iter().map(|(broker, problem)| {
+            Finding::new("store-unusable", format!("broker {broker} cannot upload: {problem}"))
+        }));
     }
 
     /// A lost disk stays registered, but no longer matters once its replicas were copied to another disk.

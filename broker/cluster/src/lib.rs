@@ -55,13 +55,13 @@ pub use check::{CheckResult, Finding, cause_of_sickness};
 pub use cold_start::ColdStart;
 pub use controller::recover as plan_recovery;
 pub use controller::{
-    ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, EDITS_MAX,
-    EPOCHS_SKIPPED, Each, IsrChange, IsrMember, MoveAction, MoveOrder, MoveWait, NewTopic,
-    OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal, RegisteredDirectory, Registration,
-    RemovalReason, ReplicaReport, RestoredCluster, RestoredTopic, Rules, SettingChange,
-    TopicChange, TopicSelector, TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection,
-    check_finish, check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr,
-    plan_new_cluster, plan_restoration,
+    ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica,
+    CreatedTopic, EDITS_MAX, EPOCHS_SKIPPED, Each, Extension, IsrChange, IsrMember, MoveAction,
+    MoveOrder, MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal,
+    RegisteredDirectory, Registration, RemovalReason, ReplacedRange, ReplicaReport,
+    RestoredCluster, RestoredTopic, Rules, SettingChange, StartRaise, TopicChange, TopicSelector,
+    TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection, check_finish, check_upgrade,
+    directory_for, first_producer_id, is_healthy, may_join_isr, plan_new_cluster, plan_restoration,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
@@ -84,6 +84,7 @@ pub use membership::{
     find_unreachable, hand_over_control, join_cluster, register_voter, take_part_in_elections,
     watch_brokers,
 };
+pub use metadata::catalog::{Catalog, CatalogError};
 pub use metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};
 pub use metadata::delta::Delta;
 pub use metadata::entry_id::{EntryId, LastEntry, MetadataIndex, Term};
@@ -96,18 +97,22 @@ pub use metadata::image::{
 pub use metadata::moves::{Move, MoveReason};
 pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
-    BrokerRemoved, ClusterCreated, ClusterRecovered, ControllerChanged, CredentialsChanged,
-    DEFAULTS_SINCE, DirectoryAssigned, DirectoryRegistered, DrainChanged, FactorChanged,
-    GroupConfigChanged, LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised,
-    OPERATIONS_SINCE, OWNERS_SINCE, PartitionChanged, PartitionsAdded, ProducerIdsGranted,
-    ProducerIdsReserved, QUEUES_SINCE, QUORUM_SINCE, QuotaChanged, Record, RequestsAnswered,
-    SaltKeyChosen, SettingsChanged, SicknessChanged, TopicConfigChanged, TopicCreated,
+    BrokerRemoved, CatalogBegun, CatalogWritten, ClusterCreated, ClusterRecovered,
+    ControllerChanged, CredentialsChanged, DEFAULTS_SINCE, DirectoryAssigned, DirectoryRegistered,
+    DrainChanged, FactorChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised,
+    METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE, OWNERS_SINCE, PartitionChanged,
+    PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUEUES_SINCE, QUORUM_SINCE,
+    QuotaChanged, Record, RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged,
+    StoreClaimChanged, StoreProblemChanged, TIERING_SINCE, TopicConfigChanged, TopicCreated,
     TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;
 pub use metadata::request_id::{AnsweredRequest, RequestId};
 pub use metadata::sickness::Sickness;
+pub use metadata::tiering::{
+    CatalogName, KnownCatalog, Ownership, StoreClaim, StoreProblem, Tiering,
+};
 pub use metadata::voters::{VoterId, Voters};
 pub use metadata_error::{MetadataError, RequestResult};
 pub use peers::{

@@ -11,9 +11,9 @@ use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
 
 use crate::controller::{
-    self, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, Each, FactorChange, IsrChange,
-    MoveOrder, NewTopic, Placement, Plan, ProducerIdBlock, Refusal, Registration, ReplicaReport,
-    Rules, TopicChange, TopicSelector,
+    self, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica, CreatedTopic, Each,
+    Extension, FactorChange, IsrChange, MoveOrder, NewTopic, Placement, Plan, ProducerIdBlock,
+    Refusal, Registration, ReplicaReport, Rules, StartRaise, TopicChange, TopicSelector,
 };
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::cluster_settings::SettingEdit;
@@ -21,9 +21,10 @@ use crate::metadata::field::{Field, variants};
 use crate::metadata::image::{Configs, Image, PartitionEpoch};
 use crate::metadata::record::{
     ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, OPERATIONS_SINCE, OWNERS_SINCE,
-    QUEUES_SINCE, Record,
+    QUEUES_SINCE, Record, TIERING_SINCE,
 };
 use crate::metadata::sickness::Sickness;
+use crate::metadata::tiering::{CatalogName, KnownCatalog, StoreProblem};
 
 /// Random numbers for new ids, from the system or from a test's seed.
 pub type Random<'a> = &'a mut dyn FnMut() -> u128;
@@ -290,6 +291,35 @@ requests! {
             /// Only validates the request.
             validate_only: bool,
         } = 37 -> Done {},
+        /// Creates the heads of tiered partitions, or raises their log starts. Each succeeds or fails separately.
+        RaiseStarts {
+            raises: Vec<StartRaise>,
+        } = 38 -> Each { results: Each<()> },
+        /// Adds stored objects to heads. Each extension succeeds or fails separately.
+        ExtendHeads {
+            extensions: Vec<Extension>,
+        } = 39 -> Each { results: Each<()> },
+        /// Announces a catalog before the controller stores it.
+        BeginCatalog {
+            /// The revision of the claim in the image from which the catalog has its content.
+            revision: u64,
+            catalog: KnownCatalog,
+        } = 40 -> Done {},
+        /// Records that the store has a catalog.
+        ConfirmCatalog {
+            name: CatalogName,
+        } = 41 -> Done {},
+        /// Continues the tiered topics from the newest catalog in the store.
+        AttachStore {
+            order: AttachOrder,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 42 -> Attached { attachment: Attachment },
+        /// Reports whether a broker can upload. Replaces the previous report.
+        ReportStore {
+            broker: BrokerId,
+            problem: Option<StoreProblem>,
+        } = 43 -> Done {},
     }
 }
 
@@ -346,6 +376,10 @@ variants! {
             /// Whether each partition has changed.
             changed: Each<bool>,
         } = 12,
+        /// The store was attached.
+        Attached {
+            attachment: Attachment,
+        } = 13,
     }
 }
 
@@ -357,6 +391,12 @@ impl ControllerRequest {
         let needed = match self {
             Self::GrantProducerIds { .. } => OWNERS_SINCE,
             Self::ChangeGroupConfigs { .. } => QUEUES_SINCE,
+            Self::RaiseStarts { .. }
+            | Self::ExtendHeads { .. }
+            | Self::BeginCatalog { .. }
+            | Self::ConfirmCatalog { .. }
+            | Self::AttachStore { .. }
+            | Self::ReportStore { .. } => TIERING_SINCE,
             Self::ReportDefaults { .. } => DEFAULTS_SINCE,
             Self::ChangeSettings { edits, .. } if edits.iter().any(is_default) => DEFAULTS_SINCE,
             Self::MoveReplicas { .. }
@@ -493,6 +533,25 @@ impl ControllerRequest {
             }
             Self::ReportDefaults { broker, broker_epoch, defaults } => {
                 controller::report_defaults(image, *broker, *broker_epoch, defaults).map(done)
+            }
+            Self::RaiseStarts { raises } => {
+                let (records, results) = controller::raise_starts(image, raises);
+                Ok((records, ControllerResponse::Each { results }))
+            }
+            Self::ExtendHeads { extensions } => {
+                let (records, results) = controller::extend(image, extensions);
+                Ok((records, ControllerResponse::Each { results }))
+            }
+            Self::BeginCatalog { revision, catalog } => {
+                controller::begin_catalog(image, *revision, *catalog).map(done)
+            }
+            Self::ConfirmCatalog { name } => controller::confirm_catalog(image, *name).map(done),
+            Self::AttachStore { order, validate_only } => {
+                let (records, attachment) = controller::attach(image, order, rules)?;
+                Ok((unless(*validate_only, records), ControllerResponse::Attached { attachment }))
+            }
+            Self::ReportStore { broker, problem } => {
+                controller::report_store(image, *broker, *problem).map(done)
             }
             Self::ElectLeaders { leaders, unclean, pin } => {
                 let (records, leaders) = controller::elect_leaders(image, leaders, *unclean, *pin)?;

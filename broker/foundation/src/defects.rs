@@ -350,6 +350,58 @@ defects! {
     DropCursor = "drop-cursor",
     /// Finish a dead record when its letter is sent, instead of when the letter is committed.
     FinishBeforeLetter = "finish-before-letter",
+    /// Upload records above the high watermark.
+    UploadUncommitted = "upload-uncommitted",
+    /// Upload records above the last stable offset.
+    UploadUndecided = "upload-undecided",
+    /// Name an object only by its offsets, without the leader epoch and a random part.
+    ReuseObjectNames = "reuse-object-names",
+    /// Commit objects that the store has not confirmed.
+    CommitUnstored = "commit-unstored",
+    /// Upload and commit objects although the store lacks the cluster's catalog.
+    SkipStoreCheck = "skip-store-check",
+    /// Destroy the objects of a commit that seems to have failed.
+    DiscardOnTimeout = "discard-on-timeout",
+    /// Accept objects from the leader of another epoch.
+    ExtendInAnyEpoch = "extend-in-any-epoch",
+    /// Accept objects that do not begin at the remote end.
+    ExtendAnywhere = "extend-anywhere",
+    /// Accept a log start from the leader of another epoch.
+    RaiseInAnyEpoch = "raise-in-any-epoch",
+    /// Delete local records on request before the new log start is committed.
+    DeleteBeforeRaise = "delete-before-raise",
+    /// Let local retention delete records that are not in the store.
+    TrimUnuploaded = "trim-unuploaded",
+    /// Let local retention delete records that no catalog lists.
+    TrimUnsaved = "trim-unsaved",
+    /// Lead with a log that ends below the remote end.
+    LeadWithShortLog = "lead-with-short-log",
+    /// Lead with a log whose records below the remote end are from another history.
+    LeadWithOtherHistory = "lead-with-other-history",
+    /// Keep the transactions below the remote end after an unclean election.
+    LeadWithOtherOutcome = "lead-with-other-outcome",
+    /// Switch tiering off without a new leader epoch.
+    SwitchOffInSameEpoch = "switch-off-in-same-epoch",
+    /// Begin a catalog although the heads have changed since its content was taken.
+    BeginOutdatedCatalog = "begin-outdated-catalog",
+    /// Raise the saved ends for a catalog that was not begun last.
+    ConfirmAnyCatalog = "confirm-any-catalog",
+    /// Write a catalog although the newest catalog in the store is unknown.
+    WriteOverForeignCatalog = "write-over-foreign-catalog",
+    /// Sweep from a catalog that the store has not confirmed.
+    SweepUnwritten = "sweep-unwritten",
+    /// Sweep the objects that the leader may still commit.
+    SweepPending = "sweep-pending",
+    /// Sweep the objects of leader epochs after the catalog's.
+    SweepLaterEpochs = "sweep-later-epochs",
+    /// Elect a leader of a tiered partition after a recovery, before the store is attached.
+    ElectBeforeAttach = "elect-before-attach",
+    /// Keep the cluster's own heads when a store with an unknown catalog is attached.
+    AttachKeepsHeads = "attach-keeps-heads",
+    /// Attach a store without raising the leader epochs above those of its catalog.
+    AttachKeepsEpochs = "attach-keeps-epochs",
+    /// Take a store over with the next number of a catalog.
+    AttachWithNextNumber = "attach-with-next-number",
 }
 
 impl fmt::Display for Defect {

@@ -138,6 +138,9 @@ pub enum PartitionError {
         log_start: Offset,
         high_watermark: Offset,
     },
+    /// Records of a tiered partition are deleted only after the controller has committed the new log start.
+    #[error("{name}: the log start {log_start} is not committed yet; try again")]
+    StartNotCommitted { name: String, epoch: LeaderEpoch, log_start: Offset },
     /// The replica's disk or folder is missing, or a failure left it unusable.
     #[error("{name}: offline: {reason}")]
     Offline { name: String, reason: String },
@@ -198,6 +201,7 @@ impl PartitionError {
             Self::HighWatermarkUnknown { .. }
             | Self::DiskHangs { .. }
             | Self::Repairing { .. }
+            | Self::StartNotCommitted { .. }
             | Self::Unchecked { .. } => ErrorCode::LeaderNotAvailable,
             Self::NotLeader { leader, .. } if *leader == BrokerId::NONE => {
                 ErrorCode::LeaderNotAvailable

@@ -58,7 +58,7 @@ pub use driver::watch::{Reader, Watch, Watched};
 pub use error::PartitionError;
 pub use peers::{FollowerEvents, IsrRequests, NoPeers};
 pub use placement::{Elsewhere, Placement};
-pub use settings::{Codec, Settings};
+pub use settings::{Codec, Settings, TierSettings};
 pub use state::effect::Effect;
 pub use state::following::{FollowerState, Following, LeaderOffsets, LogState};
 pub use state::high_watermark::{Durability, Ends};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thalweg_base::config::{self, BrokerConfig, StoredCompression, TopicConfig};
 use thalweg_protocol::batch::{Compression, TimestampType};
-use thalweg_storage::{CompactionOptions, LogOptions};
+use thalweg_storage::{CompactionOptions, LogOptions, RetentionLimits};
 
 use crate::state::high_watermark::Durability;
 
@@ -18,6 +18,15 @@ const UNCOMPRESSED_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// A codec and its level.
 pub type Codec = (Compression, Option<i32>);
+
+/// The settings that only a tiered partition has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TierSettings {
+    /// The limits for disks and store together. The options of the log have those for the disk.
+    pub retention: RetentionLimits,
+    /// Whether new records are uploaded.
+    pub uploads: bool,
+}
 
 /// The settings of a partition; replaced when the topic is altered.
 #[derive(Clone, Debug)]
@@ -42,6 +51,8 @@ pub struct Settings {
     pub keys_required: bool,
     /// The codec in which batches are stored, and its level; `None` if they stay as the producer compressed them.
     pub codec: Option<Codec>,
+    /// `None` unless the topic is tiered.
+    pub tiering: Option<TierSettings>,
 }
 
 impl Settings {
@@ -72,7 +83,7 @@ impl Settings {
             compression_ratio_max: COMPRESSION_RATIO_MAX,
             timestamp_before_ms_max: timestamp_limit(topic.message_timestamp_before_max_ms),
             timestamp_after_ms_max: timestamp_limit(topic.message_timestamp_after_max_ms),
-            keys_required: topic.cleanup_policy.compacts(),
+            keys_required: log.compaction.is_some(),
             codec: match topic.compression_type {
                 StoredCompression::Producer => None,
                 StoredCompression::Uncompressed => Some((Compression::None, None)),
@@ -85,14 +96,41 @@ impl Settings {
                     Some((Compression::Zstd, Some(topic.compression_zstd_level)))
                 }
             },
+            tiering: topic.remote_storage_enable.then(|| TierSettings {
+                retention: retention(topic),
+                uploads: !topic.remote_log_copy_disable,
+            }),
             log,
         }
     }
 }
 
-fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
+fn retention(topic: &TopicConfig) -> RetentionLimits {
     let deletes = topic.cleanup_policy.deletes();
-    let compaction = topic.cleanup_policy.compacts().then(|| CompactionOptions {
+    RetentionLimits {
+        ms: (deletes && topic.retention_ms >= 0).then_some(topic.retention_ms),
+        bytes: u64::try_from(topic.retention_bytes).ok().filter(|_| deletes),
+    }
+}
+
+/// The limits for the records on the disk.
+fn local_retention(topic: &TopicConfig) -> RetentionLimits {
+    const AS_RETENTION: i64 = -2;
+    let mut limits = retention(topic);
+    if topic.remote_storage_enable && topic.local_retention_ms != AS_RETENTION {
+        limits.ms = Some(topic.local_retention_ms).filter(|ms| *ms >= 0);
+    }
+    if topic.remote_storage_enable && topic.local_retention_bytes != AS_RETENTION {
+        limits.bytes = u64::try_from(topic.local_retention_bytes).ok();
+    }
+    limits
+}
+
+fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
+    let retention = local_retention(topic);
+    // A tiered topic can inherit the policy only from a default that a broker's file has got since.
+    let compacts = topic.cleanup_policy.compacts() && !topic.remote_storage_enable;
+    let compaction = compacts.then(|| CompactionOptions {
         dirty_ppm_min: topic.min_cleanable_dirty_ratio.ppm(),
         lag_ms_min: topic.min_compaction_lag_ms,
         lag_ms_max: topic.max_compaction_lag_ms,
@@ -106,8 +144,8 @@ fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
         index_interval_bytes: topic.index_interval_bytes,
         // As in Kafka, a batch is never larger than a segment. The limit of requests also bounds what it may decompress to.
         batch_bytes_max: topic.max_message_bytes.min(topic.segment_bytes).min(frame_bytes_max),
-        retention_ms: (deletes && topic.retention_ms >= 0).then_some(topic.retention_ms),
-        retention_bytes: u64::try_from(topic.retention_bytes).ok().filter(|_| deletes),
+        retention_ms: retention.ms,
+        retention_bytes: retention.bytes,
         compaction,
         timestamp_type: match topic.message_timestamp_type {
             config::TimestampType::CreateTime => TimestampType::CreateTime,

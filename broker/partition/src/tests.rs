@@ -7,6 +7,7 @@ mod full_disk;
 mod gathering;
 mod hanging;
 mod node;
+mod tiering;
 mod transactions;
 
 use std::sync::Arc;

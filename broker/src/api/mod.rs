@@ -29,6 +29,7 @@ pub(crate) mod peers;
 pub(crate) mod produce;
 pub(crate) mod queues;
 mod read_replica;
+mod remote;
 pub(crate) mod replicas;
 mod search_pool;
 mod service;

@@ -1,7 +1,8 @@
 //! The handlers' access to the rest of the broker.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
+use thalweg_remote::Cache;
 use tokio_util::sync::CancellationToken;
 
 use super::pacing::Pacer;
@@ -14,6 +15,7 @@ use crate::coordinator::{Coordinator, Queues};
 use crate::metrics::ClientMetrics;
 use crate::partition::{CompactorHandle, Decompressor, Recompression, Table};
 use crate::replication::LeaderSessions;
+use crate::tiering::TieringReport;
 
 /// The parts of the broker that handlers use.
 pub(crate) struct Services {
@@ -35,6 +37,9 @@ pub(crate) struct Services {
     pub(crate) pacer: Pacer,
     /// Runs reads that may wait for the disk.
     pub(crate) reads: ReadPool,
+    /// The store with its cache; `None` without `tiering.url`.
+    pub(crate) cache: Option<Cache>,
+    pub(crate) tiering: Arc<Mutex<TieringReport>>,
     pub(crate) searches: SearchPool,
     /// Counts the connections of clients.
     pub(crate) clients: Arc<ClientMetrics>,

@@ -61,15 +61,24 @@ impl AfterRestart {
     /// Submits the requests whenever they are due. Ends only with the metadata.
     pub(crate) async fn run(mut self, metadata: MetadataHandle, clock: Arc<dyn Clock>) {
         let mut newest = metadata.subscribe();
+        let mut applied = self.table.watch_image_applied();
         loop {
-            let (image, now) = (Arc::clone(&newest.borrow_and_update()), clock.now());
+            let image = Arc::clone(&newest.borrow_and_update());
+            // A replica that this image adds is not open before, and a replica that it deposes may still grow.
+            let is_applied =
+                async { applied.wait_for(|it| *it >= image.index().get()).await.is_ok() };
+            let mut is_done = tokio::time::timeout(PAUSE, is_applied).await == Ok(true);
+            let now = clock.now();
             let mut pause = Some(self.waits_until.since(now)).filter(|left| !left.is_zero());
             for request in self.due(&image, now) {
                 if let Err(error) = metadata.submit(request, REQUEST_TIMEOUT).await {
                     tracing::debug!(%error, "a request for restarted replicas failed; retrying");
-                    self.failed();
-                    pause = Some(PAUSE);
+                    is_done = false;
                 }
+            }
+            if !is_done {
+                self.failed();
+                pause = Some(PAUSE);
             }
             tokio::select! {
                 changed = newest.changed() => if changed.is_err() { return },

@@ -22,7 +22,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeaderEpoch, TopicPartition,
+};
 use thalweg_storage::{JournalLimits, Log, LogDir, RecoveryReport};
 
 use self::changes::Changes;
@@ -148,6 +150,11 @@ impl Assignment {
         }
         for wanted in plan.lead.iter().chain(&plan.follow) {
             self.take_role(wanted);
+        }
+        for (at, head) in image.tiering().heads_since(self.done.tiering()) {
+            if let Ok(partition) = self.options.table.get(at) {
+                partition.set_head(head);
+            }
         }
         Some(plan)
     }
@@ -316,6 +323,7 @@ impl Assignment {
         let now = self.options.clock.now();
         let (leader, epoch) = (entry.leader, entry.leader_epoch);
         partition.set_joining(!entry.isr.contains(&self.options.broker));
+        partition.set_head(wanted.head);
         let (taken, fetch_from) = if leader == self.options.broker {
             let leadership = Leadership {
                 epoch,
@@ -326,6 +334,7 @@ impl Assignment {
                 unfit: wanted.unfit.clone(),
                 insync_replicas_min: wanted.topic.insync_replicas_min(),
                 awaits_sync: entry.awaits_sync,
+                unclean_epoch: entry.unclean_epoch,
             };
             (partition.lead(&leadership, now), BrokerId::NONE)
         } else {
@@ -339,6 +348,10 @@ impl Assignment {
         self.followed.push((*at, fetch_from));
         if let Err(error) = taken {
             tracing::error!(%partition, %error, "cannot change its role");
+            // A full disk may have kept a new leader from aligning its log with the store.
+            if wanted.head.is_some() && error.code() == ErrorCode::StorageFull {
+                self.pending.insert(*at);
+            }
         }
     }
 

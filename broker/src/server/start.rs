@@ -23,6 +23,7 @@ mod sockets;
 mod standing;
 mod succession;
 mod supervision;
+mod tiering;
 mod topics;
 mod upgrade;
 
@@ -119,6 +120,7 @@ impl Broker {
         for warning in &listening.config.warnings {
             tracing::warn!("{warning}");
         }
+        let cache = tiering::open_store(&listening)?;
         let dirs = open_directories(fs, &listening.config)?;
         security::restrict_folders(&listening.config);
         let joining = Joining { fs, listening: &listening, directories: &dirs, links: &links };
@@ -137,7 +139,7 @@ impl Broker {
         let table = Table::new(membership.broker, directories).with_placement(placement);
         let table = Arc::new(table);
         show_figures(&table, &membership.metadata, metrics);
-        Self::run(Parts { listening, membership, links, table, threads }, stored, workers)
+        Self::run(Parts { listening, membership, links, table, threads, cache }, stored, workers)
     }
 
     /// Starts the components of a registered broker, and serves clients.
@@ -174,6 +176,7 @@ impl Broker {
             coordinator,
             compactor.handle(),
             decompressor,
+            parts.tier(),
         );
         parts.create_wanted_topics();
         parts.listening.readiness.ready("start");

@@ -374,7 +374,7 @@ async fn settings_that_only_kafka_has() {
     let expected = "flush.messages=1 segment.index.bytes=1048576";
     assert_eq!(changed(&mut client, "events").await, expected);
     for (setting, words) in [
-        (("remote.storage.enable", "true"), "all records stay on the disks"),
+        (("remote.storage.enable", "true"), "tiering.url"),
         (("retension.ms", "1"), "did you mean \"retention.ms\"?"),
     ] {
         let refused = create(&mut client, 7, topic("refused", &[setting])).await;

@@ -31,6 +31,7 @@ mod read;
 mod restart;
 mod scrub;
 mod strays;
+mod tiering;
 mod topics;
 mod transactions;
 mod upkeep;

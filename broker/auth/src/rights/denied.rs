@@ -30,6 +30,8 @@ pub(super) enum Remedy {
     SuperUser,
     #[error("only `admin` and the users in `access.super_users` copy the keys of passwords")]
     SuperUserForKeys,
+    #[error("only `admin` and the users in `access.super_users` attach the store")]
+    SuperUserForStore,
 }
 
 impl Denied {

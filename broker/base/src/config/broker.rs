@@ -12,6 +12,7 @@ use super::http::{HttpApiMode, SchemaRegistryConfig};
 use super::listener::{Address, Listener, Voter};
 use super::security::{AccessConfig, AuditConfig, OidcConfig, Text, TlsConfig};
 use super::setting::{Allowed, Key, Raw, Section, Value, settings};
+use super::tiering::TieringConfig;
 use super::topic_entries::TopicOverrides;
 use super::transactions::TransactionsConfig;
 use super::wanted_topic::WantedTopic;
@@ -140,6 +141,8 @@ settings! {
         limits: Limits,
         /// Disks, files, and the threads that maintain them.
         storage: StorageConfig,
+        /// The store for the older records of tiered topics.
+        tiering: TieringConfig,
         /// Consumer groups and their committed offsets.
         groups: GroupsConfig,
         /// Transactions and the ids of their producers.
@@ -317,6 +320,7 @@ pub(super) fn keys() -> Vec<Key> {
     keys.extend(AuditConfig::keys());
     keys.extend(Limits::keys());
     keys.extend(StorageConfig::keys());
+    keys.extend(TieringConfig::keys());
     keys.extend(GroupsConfig::keys());
     keys.extend(TransactionsConfig::keys());
     keys.extend(SchemaRegistryConfig::keys());

@@ -1,6 +1,6 @@
 //! Lowers the defaults of the memory budgets for a process with a memory limit.
 //!
-//! Requests that arrive, requests that wait and answers each get an eighth of the limit, compaction a sixteenth, and the
+//! Requests that arrive, requests that wait and answers each get an eighth of the limit, compaction and the store a sixteenth each, and the
 //! newest batches and the standing fetches a thirty-second each. Half is left for partitions, connections and the page cache. From 2 GiB on, these shares are the usual defaults.
 //!
 //! Invariant: a setting that any source names keeps its value.
@@ -11,10 +11,13 @@ use crate::ByteSize;
 /// Enough for a request with a batch of the default size, however low the limit is.
 const BUDGET_MIN: ByteSize = ByteSize::mib(4);
 
+/// From this limit on, the store keeps its usual memory.
+const TIERING_LIMIT_MIN: ByteSize = ByteSize::gib(2);
+
 /// Fits the budgets into `limit`. `is_set` tells whether a source names the setting with a key.
 pub(super) fn fit(config: &mut BrokerConfig, limit: ByteSize, is_set: impl Fn(&str) -> bool) {
     let share = |divisor: u64| ByteSize::mib((limit.bytes() / divisor) >> 20).max(BUDGET_MIN);
-    let BrokerConfig { limits, storage, memory_limit, .. } = config;
+    let BrokerConfig { limits, storage, tiering, memory_limit, .. } = config;
     let mut lower = |budget: &mut ByteSize, to: ByteSize| {
         if to < *budget {
             (*budget, *memory_limit) = (to, Some(limit));
@@ -42,6 +45,9 @@ pub(super) fn fit(config: &mut BrokerConfig, limit: ByteSize, is_set: impl Fn(&s
     }
     if !is_set("storage.compaction_memory_max") {
         lower(&mut storage.compaction_memory_max, share(16));
+    }
+    if !is_set("tiering.memory_bytes_max") && limit < TIERING_LIMIT_MIN {
+        lower(&mut tiering.memory_bytes_max, share(16));
     }
     if !is_set("storage.recent_batches_memory_max") {
         lower(&mut storage.recent_batches_memory_max, share(32));

@@ -106,8 +106,8 @@ impl Defaults {
         }
     }
 
-    /// The settings of a topic that sets nothing.
+    /// The settings of a new topic that sets nothing.
     pub(super) fn resolve(&self) -> TopicConfig {
-        TopicConfig::resolve(&self.topics, &BTreeMap::new())
+        TopicConfig::resolve(&TopicOverrides::new(), &self.topics)
     }
 }

@@ -28,6 +28,7 @@ mod protection;
 mod sample;
 mod security;
 mod setting;
+mod tiering;
 mod topic;
 mod topic_description;
 mod topic_entries;
@@ -58,7 +59,8 @@ pub use security::{
     ListenerSecurity, Login, Logins, OidcConfig, Password, ServerTls, Text, TlsConfig, TlsMode,
     TrustFile, UserName,
 };
-pub use topic::TopicConfig;
+pub use tiering::TieringConfig;
+pub use topic::{REMOTE_STORAGE_ENABLE, TopicConfig};
 pub use topic_description::{DescribedSetting, SettingSource, TopicSources};
 pub use topic_entries::{ListEdit, TopicOverrides};
 pub use topic_values::{

@@ -28,6 +28,7 @@ const SECTIONS: &[(&str, &str)] = &[
     ("audit", "The record of logins, denials and administrative changes."),
     ("limits", "Limits that protect the broker from its clients."),
     ("storage", "Disks, files, and the threads that maintain them."),
+    ("tiering", "The store for the older records of tiered topics."),
     ("groups", "Consumer groups and their committed offsets."),
     ("transactions", "Transactions and the ids of their producers."),
     (

@@ -13,6 +13,9 @@ use super::topic_values::{
 
 pub(super) const DURABILITY: &str = "durability";
 
+/// The setting that makes a topic tiered.
+pub const REMOTE_STORAGE_ENABLE: &str = "remote.storage.enable";
+
 /// The smallest `segment.bytes`, as in Kafka 3.
 pub(super) const SEGMENT_BYTES_MIN: i64 = 14;
 
@@ -142,6 +145,14 @@ topic_settings! {
     /// Bytes of log for each index entry. Smaller values make reads faster and indexes larger.
     index_interval_bytes: u32 = "index.interval.bytes", 4_096, Bytes (0, I32_MAX),
         "a size from 0 to 2147483647 bytes (such as 4096 or 4KiB)";
+    /// The size above which a tiered partition's oldest segments leave the disks once they are in the store, in bytes; -2
+    /// means the value of retention.bytes, and -1 no limit.
+    local_retention_bytes: i64 = "local.retention.bytes", -2, Bytes (-2, i64::MAX),
+        "a size of 0 bytes or more (such as 10GiB), -1 for no bound, or -2 for retention.bytes";
+    /// The time since its last append after which a segment of a tiered topic leaves the disks once it is in the store, in ms;
+    /// -2 means the value of retention.ms, and -1 no limit.
+    local_retention_ms: i64 = "local.retention.ms", -2, Ms (-2, i64::MAX),
+        "a time of 0 ms or more (such as 3600000 or 1h), -1 for no bound, or -2 for retention.ms";
     /// The longest time until an outdated record is removed, however small the uncompacted share of the log is, in
     /// ms. By default only the share counts.
     max_compaction_lag_ms: i64 = "max.compaction.lag.ms", i64::MAX, Ms (1, i64::MAX),
@@ -175,6 +186,14 @@ topic_settings! {
     /// How long an idle idempotent producer is remembered, in ms.
     producer_id_expiration_ms: i64 = "producer.id.expiration.ms", DAY_MS, Ms (1, i64::MAX),
         "a time of 1 ms or more (such as 86400000 or 1d)";
+    /// Whether a tiered topic stops its uploads. Its records in the store stay readable until they expire.
+    remote_log_copy_disable: bool = "remote.log.copy.disable", false, Count ANY, "true or false";
+    /// Whether tiering may be switched off, which deletes the records that are only in the store.
+    remote_log_delete_on_disable: bool = "remote.log.delete.on.disable", false, Count ANY,
+        "true or false";
+    /// Whether the topic is tiered: its records are copied to the store that `tiering.url` names, and the disks keep only
+    /// the newest. As a default, it applies only to new topics that can be tiered, and is stored in them.
+    remote_storage_enable: bool = "remote.storage.enable", false, Count ANY, "true or false";
     /// The size above which a partition's oldest segments are deleted, in bytes; a negative number means no limit.
     retention_bytes: i64 = "retention.bytes", -1, Bytes ANY,
         "a size of 0 bytes or more (such as 10GiB), or -1 for no bound";

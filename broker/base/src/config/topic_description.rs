@@ -51,6 +51,8 @@ impl TopicSources {
     /// The effective settings.
     pub fn resolve(&self) -> TopicConfig {
         let mut config = TopicConfig::resolve(&self.broker, &self.cluster);
+        // Only the topic itself makes it tiered.
+        config.remote_storage_enable = false;
         config.apply(&self.kept);
         config.apply(&self.own);
         config

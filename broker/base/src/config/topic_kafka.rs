@@ -16,8 +16,6 @@ enum Values {
     /// A number of 64 bits, from this one on.
     Long(i64),
     Boolean,
-    /// Only `false`, because Thalweg lacks the feature. The text says what happens instead.
-    Off(&'static str),
     /// `*`, or a list of `partition:broker`.
     Replicas,
     /// A release of Kafka, such as `2.8` or `3.0-IV1`.
@@ -35,7 +33,6 @@ pub(super) struct KafkaKey {
 }
 
 const NO_THROTTLE: &str = "Without effect: in-sync replicas are never slowed down.";
-const NO_TIERS: &str = "Without effect, as in Kafka without tiered storage.";
 const ONE_FORMAT: &str = "Without effect: all batches have the format of Kafka 0.11 and later.";
 
 /// The settings ordered by name.
@@ -48,14 +45,9 @@ pub(super) const KAFKA_KEYS: &[KafkaKey] = &[
     key("follower.replication.throttled.replicas", Values::Replicas, Some(""), NO_THROTTLE),
     key(INTERNAL_SEGMENT_BYTES, Values::Int(i32::MIN, i32::MAX), None, "Replaces segment.bytes, if it is in the range of that setting."),
     key("leader.replication.throttled.replicas", Values::Replicas, Some(""), NO_THROTTLE),
-    key("local.retention.bytes", Values::Long(-2), Some("-2"), NO_TIERS),
-    key("local.retention.ms", Values::Long(-2), Some("-2"), NO_TIERS),
     key("message.downconversion.enable", Values::Boolean, None, ONE_FORMAT),
     key("message.format.version", Values::Release, None, ONE_FORMAT),
     key(TIMESTAMP_DIFFERENCE, Values::Long(0), None, "The limit for timestamps in each direction for which the topic sets no other, in ms."),
-    key("remote.log.copy.disable", Values::Boolean, Some("false"), NO_TIERS),
-    key("remote.log.delete.on.disable", Values::Boolean, Some("false"), NO_TIERS),
-    key("remote.storage.enable", Values::Off("all records stay on the disks of the brokers"), Some("false"), "Tiered storage, which Thalweg does not have. Only false is accepted."),
     key("segment.index.bytes", Values::Int(4, i32::MAX), Some("10485760"), "Without effect: indexes grow with their segments."),
     key("segment.jitter.ms", Values::Long(0), Some("0"), "Without effect: a segment is closed when segment.ms or segment.bytes is reached."),
 ];
@@ -74,7 +66,7 @@ impl KafkaKey {
         match self.values {
             Values::Int(..) => SettingType::Int,
             Values::Long(_) => SettingType::Long,
-            Values::Boolean | Values::Off(_) => SettingType::Boolean,
+            Values::Boolean => SettingType::Boolean,
             Values::Replicas => SettingType::List,
             Values::Release => SettingType::Text,
         }
@@ -94,7 +86,6 @@ impl KafkaKey {
             Values::Int(min, max) => number(min.into(), max.into()),
             Values::Long(min) => number(min, i64::MAX),
             Values::Boolean => word(&["true", "false"]),
-            Values::Off(_) => word(&["false"]),
             Values::Replicas => is_replica_list(text).then(|| text.to_owned()),
             Values::Release => is_release(text).then(|| text.to_owned()),
         }
@@ -106,7 +97,6 @@ impl KafkaKey {
             Values::Int(min, max) => format!("a whole number from {min} to {max}"),
             Values::Long(min) => format!("a whole number from {min} to {}", i64::MAX),
             Values::Boolean => "true or false".to_owned(),
-            Values::Off(instead) => format!("false: {instead}"),
             Values::Replicas => "\"*\" or a list of partition:broker (such as 0:1,1:2)".to_owned(),
             Values::Release => "a release of Kafka (such as 2.8 or 3.0-IV1)".to_owned(),
         }

@@ -14,6 +14,8 @@ impl TopicConfig {
     pub fn resolve(broker: &TopicOverrides, own: &BTreeMap<String, String>) -> Self {
         let mut config = Self::default();
         config.apply(broker);
+        // A default that changes later must neither begin nor end the tiering of a topic.
+        config.remote_storage_enable = false;
         config.apply(own);
         config
     }
@@ -45,12 +47,33 @@ impl TopicConfig {
     /// Checks that the settings are compatible with each other. Called before a topic is created or changed.
     pub fn check(&self) -> Result<(), TopicConfigError> {
         let (min, max) = (self.min_compaction_lag_ms, self.max_compaction_lag_ms);
-        if min <= max {
-            return Ok(());
+        if min > max {
+            return Err(TopicConfigError::Together(format!(
+                "min.compaction.lag.ms is {min}, more than max.compaction.lag.ms, {max}: records would have to \
+                 be removed before they may be",
+            )));
         }
-        Err(TopicConfigError::Together(format!(
-            "min.compaction.lag.ms is {min}, more than max.compaction.lag.ms, {max}: records would have to \
-             be removed before they may be",
-        )))
+        if self.remote_storage_enable { self.check_tiering() } else { Ok(()) }
+    }
+
+    fn check_tiering(&self) -> Result<(), TopicConfigError> {
+        if self.cleanup_policy.compacts() {
+            return Err(TopicConfigError::Together(
+                "remote.storage.enable=true cannot be combined with a cleanup.policy that includes compact, because records \
+                 in the store never change"
+                    .to_owned(),
+            ));
+        }
+        for (name, local, total) in [
+            ("retention.bytes", self.local_retention_bytes, self.retention_bytes),
+            ("retention.ms", self.local_retention_ms, self.retention_ms),
+        ] {
+            if total >= 0 && (local == -1 || local > total) {
+                return Err(TopicConfigError::Together(format!(
+                    "local.{name} is {local}, which keeps more than {name}, {total}: lower local.{name}, or set it to -2",
+                )));
+            }
+        }
+        Ok(())
     }
 }

@@ -38,6 +38,12 @@ fn newest_batches_get_a_small_share() {
 }
 
 #[test]
+fn store_gets_a_sixteenth_of_a_low_limit() {
+    let store = |limit_mib| load(limit_mib, &[]).tiering.memory_bytes_max;
+    assert_eq!([2048, 1024, 32].map(store), [256, 64, 4].map(ByteSize::mib));
+}
+
+#[test]
 fn high_limit_changes_nothing() {
     assert_eq!(load(2048, &[]), BrokerConfig::default());
     assert_eq!(load(1 << 40, &[]), BrokerConfig::default());

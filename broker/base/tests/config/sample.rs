@@ -82,6 +82,7 @@ fn uncommented_sample_equals_the_defaults() {
             "audit",
             "limits",
             "storage",
+            "tiering",
             "groups",
             "transactions",
             "schema_registry",

@@ -97,14 +97,38 @@ fn values_in_the_notation_of_kafka_tools() {
 }
 
 #[test]
+fn only_the_topic_itself_makes_it_tiered() {
+    let tiered = overrides(&[("remote.storage.enable", "true")]);
+    assert!(TopicConfig::resolve(&TopicOverrides::new(), &tiered).remote_storage_enable);
+    assert!(!TopicConfig::resolve(&tiered, &TopicOverrides::new()).remote_storage_enable);
+    let sources = TopicSources { cluster: tiered, ..TopicSources::default() };
+    assert!(!sources.resolve().remote_storage_enable);
+}
+
+#[test]
+fn limits_of_the_disks_matter_only_with_tiering() {
+    for (setting, words) in [
+        (("cleanup.policy", "compact,delete"), "includes compact"),
+        (("local.retention.ms", "8d"), "keeps more than retention.ms, 604800000"),
+        (("local.retention.ms", "-1"), "keeps more than retention.ms"),
+        (("local.retention.bytes", "1001"), "keeps more than retention.bytes, 1000"),
+    ] {
+        let limit = ("retention.bytes", "1000");
+        resolved(&[setting, limit]).check().unwrap();
+        let refused = resolved(&[setting, limit, ("remote.storage.enable", "true")]).check();
+        let message = refused.unwrap_err().to_string();
+        assert!(message.contains(words), "{message}");
+    }
+    resolved(&[("local.retention.bytes", "-1"), ("remote.storage.enable", "true")])
+        .check()
+        .unwrap();
+}
+
+#[test]
 fn invalid_topic_settings_are_explained() {
     assert_eq!(
         refusal("retension.ms", "1"),
         "there is no topic setting \"retension.ms\"; did you mean \"retention.ms\"?"
-    );
-    assert_eq!(
-        refusal("remote.storage.enable", "true"),
-        "remote.storage.enable cannot be \"true\"; allowed is false: all records stay on the disks of the brokers"
     );
     assert_eq!(
         refusal("leader.replication.throttled.replicas", &"0:1,".repeat(10_000)),

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_base::config::{Durability, ListEdit, TopicConfig, TopicConfigError, TopicSources};
+use thalweg_base::config::{
+    Durability, ListEdit, REMOTE_STORAGE_ENABLE, TopicConfig, TopicConfigError, TopicOverrides,
+    TopicSources,
+};
 use thalweg_protocol::TopicName;
 
 use super::topic_requests::SettingChange;
@@ -11,7 +14,9 @@ use super::topic_settings::{
 };
 use super::{NewTopic, Refusal, Rules, TopicChange};
 use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
-use crate::metadata::record::{OPERATIONS_SINCE, QUEUES_SINCE, Record, TopicConfigChanged};
+use crate::metadata::record::{
+    OPERATIONS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE, TopicConfigChanged,
+};
 
 /// The releases before [`QUEUES_SINCE`] do not know this setting.
 const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
@@ -31,6 +36,16 @@ struct Owner<'a> {
     /// The highest `min.insync.replicas` that may come into force.
     minimum_max: usize,
     metadata_version: u16,
+    tiering: TieringBefore,
+}
+
+/// The tiering of a topic before a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TieringBefore {
+    Off,
+    On,
+    /// The topic gets no leaders until the store is attached.
+    AwaitsStore,
 }
 
 /// Whether a record of the topic is committed only after it was synced.
@@ -57,8 +72,21 @@ pub(super) fn of_new_topic(
         longest: replicas,
         minimum_max: replicas,
         metadata_version,
+        tiering: TieringBefore::Off,
     };
-    owner.change(settings, values.collect(), rules)
+    let values: Values<'_> = values.collect();
+    let by_default = TopicConfig::resolve(&TopicOverrides::new(), &rules.topic_defaults);
+    if by_default.remote_storage_enable
+        && values.iter().all(|(key, _)| *key != REMOTE_STORAGE_ENABLE)
+    {
+        // The default applies only to topics that can be tiered.
+        let tiered =
+            [values.as_slice(), &[(REMOTE_STORAGE_ENABLE, Some(true.to_string()))]].concat();
+        if let Ok(configs) = owner.change(settings.clone(), tiered, rules) {
+            return Ok(configs);
+        }
+    }
+    owner.change(settings, values, rules)
 }
 
 /// Checks the settings that `topic` has after a request which gives it the replicas of `after`, and returns them as they
@@ -80,8 +108,15 @@ pub(super) fn altered(
         minimum_max = minimum_max.min(in_sync.unwrap_or(1).max(topic.insync_replicas_min()));
     }
     let longest = after.partitions.iter().map(|it| it.replicas.len()).max().unwrap_or(1);
-    let owner =
-        Owner { name: &topic.name, internal, replicas, longest, minimum_max, metadata_version };
+    let tiering = if image.tiering().is_awaiting(topic.id) {
+        TieringBefore::AwaitsStore
+    } else if topic.is_tiered() {
+        TieringBefore::On
+    } else {
+        TieringBefore::Off
+    };
+    let name = &topic.name;
+    let owner = Owner { name, internal, replicas, longest, minimum_max, metadata_version, tiering };
     let settings = if asked.replaces_configs {
         TopicSettings::new(&rules.topic_defaults, internal)
     } else {
@@ -144,7 +179,9 @@ impl Owner<'_> {
         settings.keep_defaults(self.replicas);
         // The default minimum follows the factor, but the replicas of a move must also agree on the durability.
         settings.keep_defaults(self.longest);
-        settings.sources.resolve().check().map_err(|reason| self.refuse(reason))?;
+        let config = settings.sources.resolve();
+        self.check_switch(&config, rules)?;
+        config.check().map_err(|reason| self.refuse(reason))?;
         if !is_upgraded && let Some(setting) = self.needs_upgrade(&settings, rules) {
             let (found, needed) = (self.metadata_version, OPERATIONS_SINCE);
             let name = self.name.clone();
@@ -159,6 +196,30 @@ impl Owner<'_> {
             return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
         }
         Ok(settings.to_stored(self.minimum_max, self.metadata_version))
+    }
+
+    /// Checks that tiering may be switched on or off, if `config` does so.
+    fn check_switch(self, config: &TopicConfig, rules: &Rules) -> Result<(), Refusal> {
+        let reason = match (self.tiering, config.remote_storage_enable) {
+            (TieringBefore::Off, true) if self.internal => "an internal topic cannot be tiered",
+            (TieringBefore::Off, true) if self.metadata_version < TIERING_SINCE => {
+                let (found, needed) = (self.metadata_version, TIERING_SINCE);
+                let (name, setting) = (self.name.clone(), format!("{REMOTE_STORAGE_ENABLE}=true"));
+                return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
+            }
+            (TieringBefore::Off, true) if !rules.has_store => {
+                "remote.storage.enable=true needs a store, but the controller has no tiering.url: set it on all brokers"
+            }
+            (TieringBefore::AwaitsStore, false) => {
+                "tiering cannot be switched off while the topic awaits the store: run `thalweg remote attach` first"
+            }
+            (TieringBefore::On, false) if !config.remote_log_delete_on_disable => {
+                "switching remote.storage.enable off deletes the records that are only in the store: confirm that with \
+                 remote.log.delete.on.disable=true, or stop only the uploads with remote.log.copy.disable=true"
+            }
+            _ => return Ok(()),
+        };
+        Err(self.refuse(TopicConfigError::Together(reason.to_owned())))
     }
 
     fn refuse(self, reason: TopicConfigError) -> Refusal {

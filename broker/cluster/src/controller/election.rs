@@ -5,7 +5,7 @@
 //! | in sync or eligible, and has run ever since | at once: the preferred replica, else an in-sync one, else an eligible one |
 //! | recovering, and the only electable replica | at once: no other replica is known to have all committed records |
 //! | recovering | once its log goes at least as far as that of another recovering replica |
-//! | unclean | once no replica is electable and all unclean ones have reported, if its log goes furthest |
+//! | unclean | once no replica is electable and all unclean ones have reported, if its log goes furthest; not while its topic awaits the store |
 //!
 //! A disk can lose synced records without a trace, so a restarted replica cannot tell whether its log is complete. But each
 //! recovering replica had all committed records. If at most one disk has failed, the further of two such logs still has them.
@@ -43,9 +43,13 @@ pub(super) fn elect(image: &Image, draft: &mut PartitionDraft<'_>) {
     let has_run = |one| partition.is_electable(one) && !partition.recovering.contains(&one);
     let is_confirmed = |one| partition.is_electable(one) && is_confirmed(partition, one);
     let complete = best(image, partition, has_run).or_else(|| best(image, partition, is_confirmed));
+    let mut awaits_store = image.tiering().is_awaiting(draft.topic_id());
+    if planted(Defect::ElectBeforeAttach) {
+        awaits_store = false;
+    }
     if let Some(leader) = complete {
         draft.lead(leader);
-    } else if let Some(leader) = furthest(image, partition) {
+    } else if let Some(leader) = furthest(image, partition).filter(|_| !awaits_store) {
         draft.lead_uncleanly(leader);
     } else {
         draft.resign(leader);

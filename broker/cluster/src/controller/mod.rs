@@ -4,6 +4,7 @@
 //! records take effect when the log contains them and `replay` applies them.
 
 mod access;
+mod attachment;
 mod brokers;
 mod cluster_settings;
 mod configs;
@@ -13,6 +14,7 @@ mod drain;
 mod election;
 mod factor;
 mod group_configs;
+mod heads;
 mod isr;
 mod manual_placement;
 mod move_requests;
@@ -39,8 +41,10 @@ mod versions;
 mod voters;
 
 pub use access::{ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, EDITS_MAX, QUOTAS_MAX, USERS_MAX};
+pub use attachment::{AttachOrder, Attachment, ReplacedRange};
 pub use brokers::{CreatedReplica, ReplicaReport};
 pub use election::is_healthy;
+pub use heads::{Extension, StartRaise};
 pub use isr::{IsrChange, IsrMember, RemovalReason};
 pub use move_requests::{MoveAction, MoveOrder};
 pub use moves::{MoveWait, check_finish};
@@ -63,6 +67,7 @@ pub use versions::{UpgradeTimer, check_upgrade};
 pub use voters::VoterSelection;
 
 pub(crate) use access::{alter_access, check_edit_count};
+pub(crate) use attachment::attach;
 pub(crate) use brokers::{
     assign_directories, change_fence, fence_together, register_directory, report_directories, stop,
 };
@@ -70,6 +75,7 @@ pub(crate) use cluster_settings::change_settings;
 pub(crate) use defaults::report_defaults;
 pub(crate) use drain::{check_drained, drain};
 pub(crate) use group_configs::change_group_configs;
+pub(crate) use heads::{begin_catalog, confirm_catalog, extend, raise_starts, report_store};
 pub(crate) use isr::change_isr;
 pub(crate) use move_requests::{finish_moves, move_replicas};
 pub(crate) use placement::Placement;

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use thalweg_base::config::Defaults;
 use thalweg_protocol::{BrokerId, ClusterId, DirectoryId};
 
-use super::partition_draft::PartitionDraft;
+use super::partition_draft::{EPOCHS_SKIPPED, PartitionDraft};
 use super::plan::Plan;
-use super::{Refusal, producer_ids};
+use super::{Refusal, attachment, producer_ids};
 use crate::metadata::image::{Image, MIN_INSYNC_REPLICAS, Replica, Topic};
 use crate::metadata::record::{
     BrokerRegistered, ClusterCreated, Record, SettingsChanged, TopicConfigChanged,
@@ -28,7 +28,8 @@ pub fn plan_new_cluster(
         return Err(Refusal::UnknownBroker { broker });
     }
     let mut plan = Plan::on(image);
-    plan.change_partitions(|_| true, |_, _, draft| keep_only(broker, draft))?;
+    plan.change_partitions(|_| true, |_, topic, draft| keep_only(broker, topic, draft))?;
+    attachment::await_store(&mut plan, false)?;
     let lower_minimum = |topic: &Arc<Topic>| {
         let changes = [(MIN_INSYNC_REPLICAS.to_owned(), Some(1.to_string()))].into();
         Record::from(TopicConfigChanged { topic: topic.id, changes })
@@ -44,9 +45,11 @@ pub fn plan_new_cluster(
             // The original of this broker may still listen at these addresses.
             Some(BrokerRegistered { endpoints: Vec::new(), ..registered }.into())
         }
-        Record::TopicCreated(_) | Record::TopicsGone(_) | Record::ProducerIdsReserved(_) => {
-            Some(record)
-        }
+        Record::TopicCreated(_)
+        | Record::TopicsGone(_)
+        | Record::HeadsChanged(_)
+        | Record::StoreClaimChanged(_)
+        | Record::ProducerIdsReserved(_) => Some(record),
         Record::SettingsChanged(SettingsChanged { mut edits }) => {
             edits.retain(|edit| edit.broker == BrokerId::NONE && Defaults::is_name(&edit.name));
             (!edits.is_empty()).then(|| SettingsChanged { edits }.into())
@@ -57,13 +60,16 @@ pub fn plan_new_cluster(
 }
 
 /// Makes the broker the only replica and the leader. The copy of the log may be newer than the copy of the metadata, so
-/// leader epochs are skipped as in a recovery.
-fn keep_only(broker: BrokerId, draft: &mut PartitionDraft<'_>) {
+/// leader epochs are skipped as in a recovery. A tiered partition gets its leader when the store is attached.
+fn keep_only(broker: BrokerId, topic: &Topic, draft: &mut PartitionDraft<'_>) {
     let empty = Replica { broker, directory: DirectoryId::NONE };
     let replica = draft.entry().replica(broker).cloned().unwrap_or(empty);
     draft.set_replicas(vec![replica]);
     draft.set_move(None);
     draft.set_pinned(false);
+    if topic.is_tiered() {
+        return draft.compare_again(EPOCHS_SKIPPED);
+    }
     draft.recover(BrokerId::NONE);
     draft.lead_uncleanly(broker);
 }

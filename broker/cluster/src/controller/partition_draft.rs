@@ -14,7 +14,7 @@
 //! An electable replica is also *recovering* from the start of its broker until it leads or joins the ISR.
 
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, Offset};
+use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, Offset, TopicId};
 
 use crate::metadata::image::{Partition, Replica, ReplicaEnd, Topic};
 use crate::metadata::moves::Move;
@@ -37,6 +37,10 @@ impl<'a> PartitionDraft<'a> {
     /// Starts from the current entry.
     pub(super) fn new(topic: &'a Topic, old: &'a Partition) -> Self {
         Self { topic, old, new: old.clone(), raises: false }
+    }
+
+    pub(super) const fn topic_id(&self) -> TopicId {
+        self.topic.id
     }
 
     /// The entry as planned so far.
@@ -206,7 +210,25 @@ impl<'a> PartitionDraft<'a> {
         if compared.iter().any(|one| *one != lost) {
             compared.retain(|one| *one != lost);
         }
-        let epoch = self.new.leader_epoch.get().saturating_add(EPOCHS_SKIPPED);
+        self.compare(compared, EPOCHS_SKIPPED);
+    }
+
+    /// Ends the leadership, because the store may have another history. The next leader is elected uncleanly, among the replicas
+    /// on which an election depends now.
+    pub(super) fn compare_again(&mut self, epochs_skipped: i32) {
+        let new = &self.new;
+        let counts = |one: &BrokerId| {
+            if new.leader == BrokerId::NONE { new.is_listed(*one) } else { new.isr.contains(one) }
+        };
+        let mut compared: Vec<BrokerId> = new.brokers().filter(counts).collect();
+        if compared.is_empty() {
+            compared.extend(new.brokers());
+        }
+        self.compare(compared, epochs_skipped);
+    }
+
+    fn compare(&mut self, compared: Vec<BrokerId>, epochs_skipped: i32) {
+        let epoch = self.new.leader_epoch.get().saturating_add(epochs_skipped);
         self.new = Partition {
             leader: BrokerId::NONE,
             leader_epoch: LeaderEpoch::new(epoch),

@@ -11,6 +11,7 @@ use thalweg_protocol::{
 use crate::metadata::field::Field;
 use crate::metadata::image::PartitionEpoch;
 use crate::metadata::replay_error::ReplayError;
+use crate::metadata::tiering::CatalogName;
 
 /// The result for each part of a request, in the same order.
 pub type Each<T> = Vec<Result<T, Refusal>>;
@@ -268,6 +269,13 @@ pub enum Refusal {
         /// The reason, including the broker. The caller adds the partition.
         reason: String,
     },
+    /// The request is from an earlier leader, or refers to an earlier head.
+    #[error("partition {partition}: its head is not changed, because {reason}")]
+    OutdatedHead { partition: TopicPartition, reason: &'static str },
+    #[error("catalog {name} is outdated")]
+    OutdatedCatalog { name: CatalogName },
+    #[error("the store cannot be attached: {reason}")]
+    Attach { reason: String },
     /// A name, credential, ACL or quota is invalid.
     #[error(transparent)]
     Access(#[from] AccessError),
@@ -357,6 +365,8 @@ impl Refusal {
             | Self::TooManyEdits { .. }
             | Self::TooManySearches { .. }
             | Self::TooManyAclsRemoved { .. }
+            | Self::OutdatedCatalog { .. }
+            | Self::Attach { .. }
             | Self::Election { .. } => ErrorCode::InvalidRequest,
             Self::OldRelease { .. } | Self::OldBroker { .. } | Self::NotUpgraded { .. } => {
                 ErrorCode::UnsupportedVersion
@@ -369,7 +379,9 @@ impl Refusal {
             Self::AccessLimit { .. } => ErrorCode::AccessLimit,
             Self::Forwarded { code, .. } => *code,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
-            Self::StaleLeader { .. } | Self::StaleReplica { .. } => ErrorCode::FencedLeaderEpoch,
+            Self::StaleLeader { .. } | Self::StaleReplica { .. } | Self::OutdatedHead { .. } => {
+                ErrorCode::FencedLeaderEpoch
+            }
             // The leader waits for the newer image and proposes again.
             Self::StalePartition { .. } => ErrorCode::UnknownLeaderEpoch,
             Self::NoProducerIds | Self::Planned(_) => ErrorCode::Internal,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_base::config::TopicOverrides;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
 
 use super::partition_draft::PartitionDraft;
@@ -153,6 +154,11 @@ pub(super) fn reconfigure(topic: &Topic, configs: Configs, rules: &Rules) -> Vec
     let changed = Topic { configs: Arc::new(configs), ..topic.clone() };
     let becomes_synced =
         configs::waits_for_syncs(&changed, rules) && !configs::waits_for_syncs(topic, rules);
+    // Otherwise a late request could add an object to the next head, while the sweep deletes that object.
+    let mut ends_tiering = topic.is_tiered() && !changed.is_tiered();
+    if planted(Defect::SwitchOffInSameEpoch) {
+        ends_tiering = false;
+    }
     let mut records = vec![record];
     for partition in &changed.partitions {
         let mut draft = PartitionDraft::new(&changed, partition);
@@ -165,6 +171,9 @@ pub(super) fn reconfigure(topic: &Topic, configs: Configs, rules: &Rules) -> Vec
         // only after the topic has become `synced`.
         if becomes_synced {
             draft.await_sync();
+        }
+        if ends_tiering {
+            draft.begin_epoch();
         }
         records.extend(draft.finish());
     }

@@ -16,7 +16,7 @@ use super::group_configs::change_group_configs;
 use super::partition_draft::EPOCHS_SKIPPED;
 use super::plan::Plan;
 use super::registration::{RegisteredDirectory, Registration, register};
-use super::{OFFSETS_TOPIC, Refusal, Rules, TopicSettings, producer_ids};
+use super::{OFFSETS_TOPIC, Refusal, Rules, TopicSettings, attachment, producer_ids};
 use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::exported_access::ExportedAccess;
 use crate::metadata::image::{Configs, Factor, Image, Partition, Replica};
@@ -51,6 +51,8 @@ pub struct RestoredCluster<'a> {
     pub groups: &'a [(String, Configs)],
     /// The highest producer id in the logs, or [`ProducerId::NONE`].
     pub producer_max: ProducerId,
+    /// Whether the logs of tiered topics lack their older records, so that they get no leaders until the store is attached.
+    pub awaits_store: bool,
 }
 
 impl RestoredTopic {
@@ -124,6 +126,7 @@ pub fn plan_restoration(
         settings,
         groups,
         producer_max,
+        awaits_store,
     } = *restored;
     let registration = Registration {
         cluster,
@@ -147,6 +150,17 @@ pub fn plan_restoration(
     let Defaults { topics: defaults, .. } = plan.image().settings().defaults(BrokerId::NONE);
     let replica = Replica { broker, directory };
     plan.add(topics.iter().map(|topic| topic.following(&defaults).record(&replica)).collect())?;
+    if awaits_store {
+        plan.change_partitions(
+            |_| true,
+            |_, topic, draft| {
+                if topic.is_tiered() {
+                    draft.compare_again(1);
+                }
+            },
+        )?;
+        attachment::await_store(&mut plan, false)?;
+    }
     plan.add(access.records.clone())?;
     for (group, configs) in groups {
         let changes: Vec<_> = configs.clone().into_iter().map(|it| (it.0, Some(it.1))).collect();

@@ -31,6 +31,8 @@ pub struct Rules {
     pub frame_bytes_max: u64,
     /// Defaults for topic settings.
     pub topic_defaults: TopicOverrides,
+    /// Whether the broker has a `tiering.url`, without which it could write no catalog.
+    pub has_store: bool,
     /// The first producer id if the cluster is new.
     pub producer_id_first: ProducerId,
     /// The metadata version if the cluster is new.
@@ -54,6 +56,7 @@ impl Rules {
             partitions_max: usize::try_from(limits.partitions_max).unwrap_or(usize::MAX),
             frame_bytes_max: limits.frame_bytes_max.bytes(),
             topic_defaults: config.topic_defaults.clone(),
+            has_store: config.tiering.url.is_some(),
             producer_id_first: ProducerId::new(0),
             metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
             balance_first: config.initial_balance,

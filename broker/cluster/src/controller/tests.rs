@@ -17,6 +17,7 @@ mod removal;
 mod replicas;
 mod restoration;
 mod succession;
+mod tiering;
 mod topics;
 mod versions;
 mod voters;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use thalweg_base::config::REMOTE_STORAGE_ENABLE;
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
     TopicId, TopicName, TopicPartition, number,
@@ -20,6 +21,7 @@ use super::moves::Move;
 use super::producer_owners::ProducerOwners;
 use super::request_id::{AnsweredRequest, RequestId};
 use super::sickness::Sickness;
+use super::tiering::Tiering;
 use super::voters::Voters;
 use crate::access::Access;
 
@@ -321,6 +323,18 @@ impl Topic {
         self.factor.map(|factor| usize::from(factor.replicas)).or_else(longest).unwrap_or(1)
     }
 
+    /// Whether its older records are in the store. No default applies here.
+    pub fn is_tiered(&self) -> bool {
+        self.configs
+            .get(REMOTE_STORAGE_ENABLE)
+            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    }
+
+    /// The ids of its partitions.
+    pub fn partition_ids(&self) -> impl Iterator<Item = TopicPartition> {
+        self.partitions.iter().map(|partition| TopicPartition::new(self.id, partition.index))
+    }
+
     /// Whether the factor follows the default upwards as brokers join.
     pub fn is_automatic(&self) -> bool {
         self.factor.is_some_and(|factor| factor.is_automatic)
@@ -373,6 +387,7 @@ pub struct Image {
     pub(crate) partition_count: usize,
     pub(crate) access: Access,
     pub(super) group_configs: GroupConfigs,
+    pub(super) tiering: Tiering,
 }
 
 impl Default for Image {
@@ -401,6 +416,7 @@ impl Default for Image {
             partition_count: 0,
             access: Access::default(),
             group_configs: GroupConfigs::default(),
+            tiering: Tiering::default(),
         }
     }
 }
@@ -578,6 +594,24 @@ impl Image {
 
     pub const fn group_configs(&self) -> &GroupConfigs {
         &self.group_configs
+    }
+
+    /// The heads of tiered partitions, and the cluster's claim to the store.
+    pub const fn tiering(&self) -> &Tiering {
+        &self.tiering
+    }
+
+    /// The tiered topics, by id. Visits all topics.
+    pub fn tiered_topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.topics.values().filter(|topic| topic.is_tiered())
+    }
+
+    /// Whether the cluster has a tiered topic, or may still have objects in the store. Visits all topics.
+    pub fn uses_store(&self) -> bool {
+        let has_claim = self.tiering.claim().take_over.is_some();
+        has_claim
+            || self.tiering.known_catalogs().next().is_some()
+            || self.tiered_topics().next().is_some()
     }
 
     /// The users, ACLs and quotas.

@@ -29,6 +29,14 @@ impl Image {
                 check_move(before.topic(at.topic).unwrap_or(topic), topic, old, new)?;
             }
         }
+        for record in records {
+            let Record::HeadsChanged(changed) = record else { continue };
+            for (at, head) in changed.heads.iter().filter_map(|(at, it)| Some((*at, (*it)?))) {
+                let is_tiered = self.topic(at.topic).is_some_and(|topic| topic.is_tiered());
+                invariant!(is_tiered, "only a tiered partition has a head", at, head);
+                invariant!(head.is_consistent(), "the offsets of a head are in order", at, head);
+            }
+        }
         if cfg!(debug_assertions) && self.partition_count != before.partition_count {
             let partitions = self.topics.values().map(|topic| topic.partitions.len()).sum();
             let counted = (self.topics.len(), partitions);

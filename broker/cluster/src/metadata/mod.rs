@@ -1,5 +1,6 @@
 //! The metadata as values: its records, the image that results from them, and their encoding. Pure.
 
+pub(crate) mod catalog;
 pub(crate) mod cluster_settings;
 pub(crate) mod delta;
 pub(crate) mod entry_id;
@@ -17,4 +18,5 @@ pub(crate) mod replay_error;
 pub(crate) mod request_id;
 pub(crate) mod sickness;
 pub(crate) mod snapshot;
+pub(crate) mod tiering;
 pub(crate) mod voters;

@@ -12,8 +12,9 @@ use thalweg_protocol::access::{Acl, QuotaEntity, QuotaKey, QuotaValue, ScramCred
 use thalweg_protocol::codec::{Reader, Writer};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, ProducerId,
-    TopicId, TopicName,
+    TopicId, TopicName, TopicPartition,
 };
+use thalweg_storage::Head;
 
 use super::cluster_settings::SettingEdit;
 use super::field::{Field, fields};
@@ -24,6 +25,7 @@ use super::moves::Move;
 use super::record_error::RecordError;
 use super::request_id::AnsweredRequest;
 use super::sickness::Sickness;
+use super::tiering::{CatalogName, KnownCatalog, StoreClaim, StoreProblem};
 use super::voters::Voters;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for
@@ -51,6 +53,9 @@ pub const OWNERS_SINCE: u16 = 5;
 
 /// The first version with queues, and with settings of groups.
 pub const QUEUES_SINCE: u16 = 5;
+
+/// The first version with tiered topics.
+pub const TIERING_SINCE: u16 = 5;
 
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;
@@ -187,6 +192,11 @@ kinds! {
     SettingsChanged = 31, versions [4];
     ProducerIdsGranted = 32, versions [5];
     GroupConfigChanged = 33, versions [5];
+    HeadsChanged = 34, versions [5];
+    CatalogBegun = 35, versions [5];
+    CatalogWritten = 36, versions [5];
+    StoreClaimChanged = 37, versions [5];
+    StoreProblemChanged = 38, versions [5];
 }
 
 fields! {
@@ -446,6 +456,34 @@ fields! {
     pub struct DrainChanged {
         pub broker: BrokerId,
         pub is_draining: bool,
+    }
+
+    /// Replaces the heads of tiered partitions.
+    pub struct HeadsChanged {
+        /// `None` removes a head.
+        pub heads: Vec<(TopicPartition, Option<Head>)>,
+    }
+
+    /// The controller is about to store a catalog. Copies each remote end to the begun end.
+    pub struct CatalogBegun {
+        pub catalog: KnownCatalog,
+    }
+
+    /// The store has confirmed a catalog. Copies each begun end to the saved end, forgets the earlier catalogs, and ends a
+    /// take-over.
+    pub struct CatalogWritten {
+        pub name: CatalogName,
+    }
+
+    /// Replaces the cluster's claim to the store: at a recovery, a restore or an attachment, and in a snapshot.
+    pub struct StoreClaimChanged {
+        pub claim: StoreClaim,
+    }
+
+    /// A broker cannot upload to the store, or can again.
+    pub struct StoreProblemChanged {
+        pub broker: BrokerId,
+        pub problem: Option<StoreProblem>,
     }
 
     /// Settings of the cluster have changed.

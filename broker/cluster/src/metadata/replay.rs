@@ -9,8 +9,8 @@ use super::image::{Broker, Image, Partition, RemovedBroker, Topic};
 use super::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved,
-    Record, SEVERAL_BROKERS_SINCE, TopicConfigChanged, TopicCreated,
+    HeadsChanged, METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsGranted,
+    ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, TopicConfigChanged, TopicCreated,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;
@@ -145,7 +145,34 @@ impl Image {
                 record.edits.iter().for_each(|edit| settings.apply(edit));
                 Ok(())
             }
+            Record::HeadsChanged(record) => self.change_heads(record),
+            Record::CatalogBegun(record) => {
+                self.tiering.begin_catalog(record.catalog);
+                Ok(())
+            }
+            Record::CatalogWritten(record) => {
+                let was_begun = self.tiering.confirm_catalog(record.name);
+                was_begun.then_some(()).ok_or(ReplayError::UnknownCatalog { name: record.name })
+            }
+            Record::StoreClaimChanged(record) => {
+                self.tiering.set_claim(record.claim.clone());
+                Ok(())
+            }
+            Record::StoreProblemChanged(record) => {
+                self.tiering.set_problem(record.broker, record.problem);
+                Ok(())
+            }
         }
+    }
+
+    fn change_heads(&mut self, record: &HeadsChanged) -> Result<(), ReplayError> {
+        for &(partition, head) in &record.heads {
+            if self.partition(partition).is_none() {
+                return Err(ReplayError::UnknownPartition { record: "HeadsChanged", partition });
+            }
+            self.tiering.set_head(partition, head);
+        }
+        Ok(())
     }
 
     fn change_drain(&mut self, record: &DrainChanged) -> Result<(), ReplayError> {
@@ -252,6 +279,7 @@ impl Image {
             Arc::make_mut(&mut self.brokers).remove(&removed.id);
             self.draining.retain(|other| *other != removed.id);
             Arc::make_mut(&mut self.settings).forget(removed.id);
+            self.tiering.set_problem(removed.id, None);
         }
         Arc::make_mut(&mut self.removed).push(removed.clone());
     }
@@ -307,12 +335,18 @@ impl Image {
 
     fn change_config(&mut self, record: &TopicConfigChanged) -> Result<(), ReplayError> {
         let topic = self.topic_mut("TopicConfigChanged", record.topic)?;
+        let was_tiered = topic.is_tiered();
         let configs = Arc::make_mut(&mut topic.configs);
         for (key, value) in &record.changes {
             match value {
                 Some(value) => configs.insert(key.clone(), value.clone()),
                 None => configs.remove(key),
             };
+        }
+        if let Some(topic) =
+            self.topics.get(&record.topic).filter(|it| was_tiered && !it.is_tiered())
+        {
+            self.tiering.forget(topic.id, topic.partition_ids());
         }
         Ok(())
     }
@@ -324,6 +358,9 @@ impl Image {
         };
         self.partition_count -= topic.partitions.len();
         Arc::make_mut(&mut self.names).remove(&topic.name);
+        if topic.is_tiered() {
+            self.tiering.forget(id, topic.partition_ids());
+        }
         // Older releases cannot read a record of deleted topics.
         if self.metadata_version >= SEVERAL_BROKERS_SINCE {
             self.remember_deleted(&[id]);

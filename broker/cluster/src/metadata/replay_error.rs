@@ -8,6 +8,7 @@ use thalweg_protocol::{
 
 use super::image::PartitionEpoch;
 use super::record::METADATA_VERSION;
+use super::tiering::CatalogName;
 
 /// Why a record does not fit the image before it: the controller has a bug, or a later release wrote the record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -105,6 +106,8 @@ pub enum ReplayError {
         /// The record's number.
         new: u32,
     },
+    #[error("catalog {name} was never begun")]
+    UnknownCatalog { name: CatalogName },
     /// A planned change would violate an invariant. Stored records never cause this.
     #[error(transparent)]
     Invariant(#[from] Violation),

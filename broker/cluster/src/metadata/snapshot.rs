@@ -8,10 +8,12 @@ use thalweg_protocol::{BrokerId, ProducerId};
 use super::image::{Image, Topic};
 use super::record::{
     AclsChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated,
-    ClusterRecovered, CredentialsChanged, DrainChanged, GroupConfigChanged, ProducerIdsGranted,
-    ProducerIdsReserved, QuotaChanged, Record, RequestsAnswered, SaltKeyChosen, SettingsChanged,
-    SicknessChanged, TopicCreated, TopicsGone, VotersChanged, VotersChosen,
+    ClusterRecovered, CredentialsChanged, DrainChanged, GroupConfigChanged, HeadsChanged,
+    ProducerIdsGranted, ProducerIdsReserved, QuotaChanged, Record, RequestsAnswered, SaltKeyChosen,
+    SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged, TopicCreated,
+    TopicsGone, VotersChanged, VotersChosen,
 };
+use super::tiering::{StoreClaim, Tiering};
 use super::voters::Voters;
 use crate::access::Access;
 
@@ -69,6 +71,7 @@ impl Image {
             let changes = configs.iter().map(|(key, value)| (key.clone(), Some(value.clone())));
             GroupConfigChanged { group: group.to_owned(), changes: changes.collect() }.into()
         }));
+        records.extend(tiering_records(&self.tiering));
         records
     }
 
@@ -118,6 +121,17 @@ fn topic_record(topic: &Arc<Topic>) -> Record {
         factor: topic.factor,
     }
     .into()
+}
+
+/// The claim follows the heads, because each head raises the revision.
+fn tiering_records(tiering: &Tiering) -> impl Iterator<Item = Record> {
+    let heads: Vec<_> = tiering.heads().map(|(at, head)| (at, Some(head))).collect();
+    let heads = (!heads.is_empty()).then(|| Record::from(HeadsChanged { heads }));
+    let claim = Some(tiering.claim().clone()).filter(|claim| *claim != StoreClaim::default());
+    let problems = tiering.problems().iter().map(|(broker, problem)| {
+        Record::from(StoreProblemChanged { broker: *broker, problem: Some(*problem) })
+    });
+    heads.into_iter().chain(claim.map(|claim| StoreClaimChanged { claim }.into())).chain(problems)
 }
 
 fn access_records(access: &Access) -> impl Iterator<Item = Record> {

@@ -108,6 +108,10 @@ impl Flusher {
         self.shared.clock.now()
     }
 
+    pub(crate) fn wall(&self) -> thalweg_protocol::TimestampMs {
+        self.shared.clock.wall()
+    }
+
     /// Removes a closed or deleted partition. The result of a sync in progress is ignored for it.
     pub fn forget(&self, partition: TopicPartition) {
         for lane in self.shared.lanes() {

@@ -65,6 +65,11 @@ impl Partition {
         matches!(error, ReadError::Corrupt { from, is_lost: false, .. } if self.may_repair_at(*from))
     }
 
+    /// Whether another replica may have any of the records that are damaged here.
+    pub fn may_repair_damage(&self) -> bool {
+        self.damage().iter().any(|range| self.may_repair_at(range.from))
+    }
+
     pub(crate) fn may_repair_at(&self, offset: Offset) -> bool {
         self.has_followers.load(Ordering::Acquire)
             && !self.repair_state.locked().lost.iter().any(|range| range.contains(offset))

@@ -107,7 +107,8 @@ impl Partition {
         let mut guard = self.lock_log()?;
         let log = self.open(&mut guard)?;
         log.sample_append_time(now);
-        let log_start = log.retention_start(now, self.high_watermark());
+        let bounds = self.deletion_bounds();
+        let log_start = log.retention_start(now, bounds.retention_end).max(bounds.deleted_end);
         if log_start == log.local_start() {
             return Ok(());
         }

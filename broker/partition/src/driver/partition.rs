@@ -2,6 +2,8 @@
 //!
 //! Its operations are in `append.rs`, `read.rs`, `role.rs` and `transactions.rs`.
 
+mod tier;
+
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -14,7 +16,8 @@ use thalweg_protocol::{
     LeaderEpoch, Offset, ProducerId, Sequence, TimestampMs, TopicName, TopicPartition,
 };
 use thalweg_storage::{
-    DeletedSegments, Log, LogDir, LogError, LogReader, ResumedSequences, SegmentAppend, Urgency,
+    DeletedSegments, Head, Log, LogDir, LogError, LogReader, ResumedSequences, SegmentAppend,
+    Urgency,
 };
 
 use super::waiters::Waiters;
@@ -79,6 +82,9 @@ pub struct Partition {
     pub(crate) resumed_sequences: Mutex<ResumedSequences>,
     /// Independent fields, so a panic cannot leave them inconsistent.
     pub(crate) repair_state: Mutex<RepairState>,
+    head: Mutex<Option<Head>>,
+    /// The log start of the head, or -1. Each fetch reads it.
+    head_start: AtomicI64,
     /// Written by effects of `replica`, read without a lock.
     pub(crate) high_watermark: AtomicI64,
     /// The epoch in which this broker leads, or -1.
@@ -129,6 +135,8 @@ impl Partition {
             waiters: Waiters::default(),
             resumed_sequences: Mutex::default(),
             repair_state: Mutex::default(),
+            head: Mutex::default(),
+            head_start: AtomicI64::new(Offset::NONE.get()),
             high_watermark: AtomicI64::new(high_watermark.get()),
             leading: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
             epoch_start: AtomicI64::new(i64::MIN),
@@ -173,12 +181,6 @@ impl Partition {
         self.settings.load_full()
     }
 
-    /// The first offset that clients can read. The log on this disk begins at the
-    /// [local start](LogReader::local_start), which is never lower.
-    pub fn log_start(&self) -> Offset {
-        self.reader.local_start()
-    }
-
     /// Consumers read below it.
     pub fn high_watermark(&self) -> Offset {
         Offset::new(self.high_watermark.load(Ordering::Acquire))
@@ -192,7 +194,7 @@ impl Partition {
     }
 
     /// Deletes the records below `before`, or all committed ones. The new log start is durable when this returns. Blocks on
-    /// the disk.
+    /// the disk. A tiered partition fails with [`PartitionError::StartNotCommitted`] until its head has the new log start.
     pub fn delete_below(&self, before: Option<Offset>) -> Result<Offset, PartitionError> {
         let epoch = self.raise_log_start(before)?;
         self.store_log_start(epoch)
@@ -219,6 +221,7 @@ impl Partition {
                 high_watermark,
             });
         }
+        self.check_start_is_committed(before, epoch)?;
         let removed =
             self.open(&mut guard)?.delete_below(before).map_err(|error| self.log_failed(error))?;
         drop(guard);
@@ -237,7 +240,7 @@ impl Partition {
             .map_err(|error| PartitionError::Checkpoint { name: self.to_string(), error })?;
         // From now on, a replica that still has these records cannot join the ISR.
         self.step(&Input::Deleted { epoch, log_start }, |_| {})?;
-        Ok(log_start)
+        Ok(self.log_start().min(log_start))
     }
 
     /// Counts the deletion, and notifies the followers so that they delete the same records. Consumers learn the new log start.
@@ -300,10 +303,14 @@ impl Partition {
             // A follower deletes the same records as its leader.
             return Ok(0);
         }
-        let removed = log.apply_retention(now, self.high_watermark());
+        let (bounds, local_start) = (self.deletion_bounds(), log.local_start());
+        let failed = |error| self.log_failed(error);
+        // The log start of a tiered partition rises first, possibly under an earlier leader.
+        let mut removed = log.delete_below(bounds.deleted_end).map_err(failed)?;
+        let expired = log.apply_retention(now, bounds.retention_end).map_err(failed)?;
+        removed.segments += expired.segments;
         drop(guard);
-        let removed = removed.map_err(|error| self.log_failed(error))?;
-        if removed.segments > 0 {
+        if removed.segments > 0 || self.reader.local_start() > local_start {
             self.count_removed(&removed);
         }
         Ok(removed.segments)

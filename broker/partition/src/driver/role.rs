@@ -6,9 +6,11 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 use thalweg_base::Monotonic;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
+use thalweg_storage::{Head, Log};
 
 use super::partition::Partition;
 use crate::error::PartitionError;
+use crate::state::alignment::{Alignment, ElectedLog, align};
 use crate::state::effect::Effect;
 use crate::state::following::{Following, LogState};
 use crate::state::high_watermark::Ends;
@@ -34,7 +36,13 @@ impl Partition {
         leadership: &Leadership,
         now: Monotonic,
     ) -> Result<(), PartitionError> {
-        let log = self.lock_log_for_role()?;
+        let mut log = self.lock_log_for_role()?;
+        if let Some(head) = self.head()
+            && !self.leads_in(leadership.epoch)
+            && !self.follows_in(leadership.epoch)
+        {
+            self.align_with(&head, leadership.unclean_epoch, self.open(&mut log)?)?;
+        }
         let state = self.log_state();
         let high_watermark = self.high_watermark();
         let input = Input::Lead { leadership, log: state, high_watermark, now };
@@ -49,6 +57,46 @@ impl Partition {
         // Wake the coordinator's shards that wait until this broker leads.
         self.waiters.wake_readers();
         Ok(())
+    }
+
+    /// Makes the log of a new leader agree with the store. After an error the replica has no role.
+    fn align_with(
+        &self,
+        head: &Head,
+        unclean_epoch: LeaderEpoch,
+        log: &mut Log,
+    ) -> Result<(), PartitionError> {
+        let (reader, remote_end) = (&self.reader, head.remote_end);
+        let has_last = (log.local_start()..log.log_end()).contains(&remote_end.plus(-1));
+        let elected = ElectedLog {
+            log_end: log.log_end(),
+            is_suspect: reader.latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED) < unclean_epoch,
+            epoch_below_remote_end: reader.epoch_at(remote_end.plus(-1)).filter(|_| has_last),
+            has_transactions: reader.may_have_markers() || !reader.open_transactions().is_empty(),
+        };
+        let alignment = align(head, elected);
+        if alignment == Alignment::Keep {
+            return Ok(());
+        }
+        self.leading.store(LeaderEpoch::UNCHECKED.get(), Ordering::Release);
+        self.step(&Input::Resign, |_| {})?;
+        let unwritten = |error| PartitionError::Checkpoint { name: self.to_string(), error };
+        let aligned = if alignment == Alignment::StartOver {
+            let log_end = elected.log_end;
+            tracing::warn!(partition = %self, %log_end, %remote_end, "the log disagrees with the store, and starts over at its end");
+            // As on a follower: after a crash, no record of the other history may count as committed.
+            let lowered = self.high_watermark().min(log.local_start()).min(remote_end);
+            self.high_watermark.store(lowered.get(), Ordering::Release);
+            self.dir().lower_high_watermarks([(self.at(), lowered)]).map_err(unwritten)?;
+            log.start_over(remote_end, &[], self.directory.flusher().wall())
+        } else {
+            log.delete_below(remote_end.min(elected.log_end)).map(drop)
+        };
+        self.high_watermark.fetch_max(log.local_start().get(), Ordering::AcqRel);
+        aligned.map_err(|error| self.log_failed(error))?;
+        // With its first append the log is no longer suspect, so a restart must not bring the records back.
+        let starts = std::iter::once(self).filter_map(Self::log_start_row);
+        self.dir().write_log_starts(starts).map_err(unwritten)
     }
 
     /// Sets whether this replica is outside the ISR. It then syncs its log as soon as it has caught up.
@@ -139,7 +187,7 @@ impl Partition {
     }
 
     /// The epoch in which this broker leads; an error if the request's epoch differs.
-    pub(crate) fn check_leads(&self, found: LeaderEpoch) -> Result<LeaderEpoch, PartitionError> {
+    pub fn check_leads(&self, found: LeaderEpoch) -> Result<LeaderEpoch, PartitionError> {
         let current = LeaderEpoch::new(self.leading.load(Ordering::Acquire));
         if current == LeaderEpoch::UNCHECKED {
             self.check_online()?;

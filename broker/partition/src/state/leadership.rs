@@ -23,6 +23,8 @@ pub struct Leadership {
     /// Whether the controller waits for the report that all electable replicas have synced the records that were committed
     /// before the topic became `synced`, or before the cluster was recovered.
     pub awaits_sync: bool,
+    /// The last epoch whose leader may have lacked committed records.
+    pub unclean_epoch: LeaderEpoch,
 }
 
 impl Leadership {
@@ -39,6 +41,7 @@ impl Leadership {
             unfit,
             insync_replicas_min: 1,
             awaits_sync: false,
+            unclean_epoch: LeaderEpoch::UNCHECKED,
         }
     }
 }

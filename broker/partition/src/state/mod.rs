@@ -1,5 +1,6 @@
 //! The pure state machine of a replica and its parts. It reads no clock, file or socket.
 
+pub(crate) mod alignment;
 pub(crate) mod effect;
 pub(crate) mod following;
 pub(crate) mod high_watermark;

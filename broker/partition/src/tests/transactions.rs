@@ -18,7 +18,8 @@ use crate::{
     Outcome, PartitionError, ReadFrom, ReadRequest, Reader,
 };
 
-const ONE: ProducerPair = ProducerPair { id: ProducerId::new(1), epoch: ProducerEpoch::new(0) };
+pub(super) const ONE: ProducerPair =
+    ProducerPair { id: ProducerId::new(1), epoch: ProducerEpoch::new(0) };
 const TWO: ProducerPair = ProducerPair { id: ProducerId::new(2), ..ONE };
 
 /// The next instance of [`ONE`].
@@ -32,7 +33,7 @@ fn batch(node: &Node, producer: ProducerPair, sequence: i32) -> CheckedBatch {
 }
 
 /// Appends one record with a permit for the transaction `number`.
-fn write(
+pub(super) fn write(
     node: &Node,
     producer: ProducerPair,
     number: i32,

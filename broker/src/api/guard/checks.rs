@@ -68,6 +68,11 @@ impl<'a> Guard<'a> {
         Ok(self.context.rights.require_for_keys(self.context.request)?)
     }
 
+    /// Checks that the caller may attach the store.
+    pub(crate) fn require_for_store(&self) -> Result<(), Failure> {
+        Ok(self.context.rights.require_for_store(self.context.request)?)
+    }
+
     fn require_security(&self) -> Result<(), Failure> {
         if self.services.config.access.mode() == AccessMode::Open {
             let message = "this broker has no users, ACLs or quotas, because access.mode is open; \

@@ -1,15 +1,19 @@
 //! Raises the log start. Readers lose access to the records below it at once; their disk space is freed soon after.
+//!
+//! A tiered partition first commits its new log start to the metadata, so it needs the controller, but not the store.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
+use tokio::time::Instant;
 
 use crate::api::audit::{AuditedChanges, Effect, Intent, topic_name};
 use crate::api::in_pool::answer_in_turns;
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Services, Started, Verdict};
-use crate::cluster::Image;
-use crate::partition::{Partition, delete_records};
+use crate::cluster::request::RaiseStarts;
+use crate::cluster::{Each, Image, StartRaise};
+use crate::partition::{Partition, PartitionError, delete_records};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -27,6 +31,14 @@ pub(crate) struct Item {
 #[derive(Debug)]
 pub(crate) struct Response {
     pub(crate) items: Vec<(TopicPartition, Result<Offset, Failure>)>,
+}
+
+/// The result of one attempt to delete local records.
+struct Attempt {
+    partition: TopicPartition,
+    result: Result<Offset, Failure>,
+    /// The request after which another attempt can succeed.
+    raise: Option<StartRaise>,
 }
 
 impl Call for Request {
@@ -55,14 +67,14 @@ impl Call for Request {
                 |item: &Item| services.table.get(item.partition).map(|it| it.log_start());
             let old: Vec<_> =
                 self.items.iter().map(|item| log_start(item).unwrap_or(Offset::NONE)).collect();
-            let mut items = answer_in_turns(Arc::clone(&services), self.items, delete).await;
+            let mut items = delete_all(&services, self.items, context.timeout).await;
             audited.conclude(
                 items
                     .iter()
                     .zip(old)
                     .map(|((at, result), old)| Effect::of(result, |new| effect(*at, old, *new))),
             );
-            let deadline = tokio::time::Instant::now() + context.timeout;
+            let deadline = Instant::now() + context.timeout;
             for (at, outcome) in &mut items {
                 if let Ok(log_start) = *outcome {
                     let replicated = replicated(&services, *at, log_start);
@@ -110,23 +122,66 @@ fn not_replicated(at: TopicPartition, timeout: Duration) -> Failure {
     Failure::new(ErrorCode::TimedOut, message)
 }
 
-fn delete(services: &Services, items: &[Item]) -> Vec<(TopicPartition, Result<Offset, Failure>)> {
-    let (mut results, mut indexes, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
+async fn delete_all(
+    services: &Arc<Services>,
+    items: Vec<Item>,
+    timeout: Duration,
+) -> Vec<(TopicPartition, Result<Offset, Failure>)> {
+    let mut attempts = answer_in_turns(Arc::clone(services), items, delete).await;
+    let raises: Vec<_> = attempts.iter().filter_map(|attempt| attempt.raise).collect();
+    if !raises.is_empty() {
+        let item = |it: &StartRaise| Item { partition: it.partition, before: Some(it.log_start) };
+        let items: Vec<_> = raises.iter().map(item).collect();
+        let committed = commit(services, raises, timeout).await;
+        let repeated = answer_in_turns(Arc::clone(services), items, delete).await;
+        let waiting = attempts.iter_mut().filter(|attempt| attempt.raise.is_some());
+        for (place, (attempt, repeated)) in waiting.zip(repeated).enumerate() {
+            attempt.result = match committed.as_ref().map(|each| each.get(place)) {
+                Err(failure) => Err(failure.clone()),
+                Ok(Some(Err(refusal))) => Err(refusal.clone().into()),
+                Ok(_) => repeated.result,
+            };
+        }
+    }
+    attempts.into_iter().map(|attempt| (attempt.partition, attempt.result)).collect()
+}
+
+/// Returns when the partitions have their new heads, or the time is over.
+async fn commit(
+    services: &Services,
+    raises: Vec<StartRaise>,
+    timeout: Duration,
+) -> Result<Each<()>, Failure> {
+    let deadline = Instant::now() + timeout;
+    let results = services.metadata.execute(RaiseStarts { raises }, timeout).await?;
+    let index = services.metadata.image().index().get();
+    let mut applied = services.table.watch_image_applied();
+    let wait = async { drop(applied.wait_for(|applied| *applied >= index).await) };
+    drop(tokio::time::timeout_at(deadline, wait).await);
+    Ok(results)
+}
+
+fn delete(services: &Services, items: &[Item]) -> Vec<Attempt> {
+    let (mut attempts, mut indexes, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
     for (index, item) in items.iter().enumerate() {
-        let checked = check(services, item).map(|partition| {
+        let result = check(services, item).map(|partition| {
             indexes.push(index);
             wanted.push((partition, item.before));
             Offset::NONE
         });
-        results.push((item.partition, checked));
+        attempts.push(Attempt { partition: item.partition, result, raise: None });
     }
     for (index, deleted) in indexes.into_iter().zip(delete_records(&wanted)) {
-        if let Some((at, result)) = results.get_mut(index) {
-            // A partition that was removed meanwhile is missing, whatever happened to its files.
-            *result = services.table.ask(*at, |_| deleted).map_err(Failure::from);
+        let Some(attempt) = attempts.get_mut(index) else { continue };
+        let partition = attempt.partition;
+        if let Err(PartitionError::StartNotCommitted { epoch, log_start, .. }) = &deleted {
+            attempt.raise =
+                Some(StartRaise { partition, leader_epoch: *epoch, log_start: *log_start });
         }
+        // A partition that was removed meanwhile is missing, whatever happened to its files.
+        attempt.result = services.table.ask(partition, |_| deleted).map_err(Failure::from);
     }
-    results
+    attempts
 }
 
 /// The partition, if a client may delete these records of it.

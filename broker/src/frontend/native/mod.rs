@@ -16,6 +16,7 @@ mod moves;
 mod peers;
 mod queues;
 mod records;
+mod remote;
 mod replicas;
 mod request;
 mod topics;

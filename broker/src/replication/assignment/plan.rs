@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
+use thalweg_storage::Head;
 
 use crate::cluster::{Delta, Image, Partition as PartitionEntry, Topic, may_join_isr};
 
@@ -26,6 +27,8 @@ pub(super) struct Wanted {
     pub(super) unfit: Vec<BrokerId>,
     /// Whether no other broker can have records of this partition: this one is alone.
     pub(super) is_only_copy: bool,
+    /// From the same image as the leader epoch.
+    pub(super) head: Option<Head>,
 }
 
 impl Wanted {
@@ -37,7 +40,8 @@ impl Wanted {
         let unfit = unfit.map(|replica| replica.broker).collect();
         let is_only_copy = image.brokers().len() == 1 && entry.replicas.len() == 1;
         let (topic, entry) = (Arc::clone(topic), Arc::clone(entry));
-        Some(Self { topic, entry, at, directory, unfit, is_only_copy })
+        let head = image.tiering().head(at);
+        Some(Self { topic, entry, at, directory, unfit, is_only_copy, head })
     }
 
     /// `<topic>:<partition>`, the name in messages.

@@ -78,6 +78,7 @@ pub(crate) fn both_in_sync(epoch: LeaderEpoch) -> Leadership {
         unfit: Vec::new(),
         insync_replicas_min: 1,
         awaits_sync: false,
+        unclean_epoch: LeaderEpoch::UNCHECKED,
     }
 }
 

@@ -54,6 +54,8 @@ pub enum StartError {
     Identity(#[from] IdentityError),
     #[error("cannot register this broker: {0}")]
     Register(#[from] MetadataError),
+    #[error("tiering.{option}: {problem}")]
+    Store { option: &'static str, problem: String },
     #[error("cannot serve the HTTP API: {0}")]
     HttpApi(String),
     #[error("cannot start a thread: {0}")]

@@ -1,7 +1,9 @@
 //! The last stage of a start: runs the components of a registered broker, and serves clients.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
+
+use thalweg_remote::Cache;
 
 use super::addresses::report_problems;
 use super::error::StartError;
@@ -21,6 +23,7 @@ use crate::replication::{AfterRestart, AssignmentDriver, LeaderSessions, Replica
 use crate::server::broker_identity::BrokerIdentity;
 use crate::server::listener_context::ClientService;
 use crate::server::peers::PeerLinks;
+use crate::tiering::TieringReport;
 
 /// Concurrent reads that may wait for the disk.
 const READS_MAX: usize = 8;
@@ -32,6 +35,8 @@ pub(super) struct Parts {
     pub(super) links: Arc<PeerLinks>,
     pub(super) table: Arc<Table>,
     pub(super) threads: Tasks,
+    /// The store with its cache; `None` without `tiering.url`.
+    pub(super) cache: Option<Cache>,
 }
 
 impl Parts {
@@ -158,6 +163,7 @@ impl Parts {
     }
 
     /// Serves clients, including those that have connected since the broker listens.
+    #[expect(clippy::too_many_arguments, reason = "one for each part that was started before")]
     pub(super) fn serve_clients(
         &self,
         lease: Arc<Heartbeats>,
@@ -166,6 +172,7 @@ impl Parts {
         coordinator: Coordinator,
         compactor: CompactorHandle,
         decompressor: Decompressor,
+        tiering: Arc<Mutex<TieringReport>>,
     ) {
         let reads = ReadPool::new(READS_MAX, self.listening.metrics.broker.cold_reads.clone());
         let services = Arc::new(Services {
@@ -186,6 +193,8 @@ impl Parts {
                 self.listening.metrics.broker.paced_requests.clone(),
             ),
             reads,
+            cache: self.cache.clone(),
+            tiering,
             searches: SearchPool::new(Arc::clone(&self.listening.metrics.search)),
             clients: Arc::clone(&self.listening.metrics.connections.clients),
             auth: Arc::clone(&self.listening.auth),

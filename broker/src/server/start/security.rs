@@ -36,6 +36,7 @@ fn secret_files(config: &BrokerConfig) -> BTreeSet<PathBuf> {
         &config.cluster_secret_file,
         &config.cluster_secret_previous_file,
         &config.access.admin_password_file,
+        &config.tiering.credentials_file,
     ];
     let mut files: BTreeSet<PathBuf> = named.into_iter().flatten().cloned().collect();
     let of_listeners = config.listeners.iter().filter_map(|it| config.listener_tls(it));

@@ -12,7 +12,8 @@ use thalweg_protocol::{Offset, TimestampMs};
 use super::log::Log;
 use super::retention::{ActivePolicy, RetentionLimits, RetentionState, SegmentAge, expired};
 use crate::error::LogError;
-use crate::segment::{Segment, Segments};
+use crate::read::LogReader;
+use crate::segment::{Lookup, Segment, Segments};
 
 /// Some applications delete all records again and again. On a disk with space, a smaller active
 /// segment is not worth the syncs of a roll each time.
@@ -170,4 +171,35 @@ impl Log {
         }
         Ok(removed)
     }
+}
+
+impl LogReader {
+    /// The inputs of retention for the records from `from` on. Leaves out empty segments, and the earlier batches of the first
+    /// segment, which are counted in the store. May block on the disk.
+    pub fn ages_from(&self, from: Offset) -> Vec<SegmentAge> {
+        let log_end = self.log_end();
+        let segments = self.shared.segments.load_full();
+        let age = |(place, segment): (usize, &Arc<Segment>)| {
+            let end = Some(segments.end_of(place, log_end)).filter(|end| *end > from)?;
+            let bytes = segment.visible().saturating_sub(bytes_below(segment, from, end));
+            let (largest_timestamp, last_append) = (segment.newest(), segment.last_append());
+            (bytes > 0).then_some(SegmentAge { end, bytes, largest_timestamp, last_append })
+        };
+        segments.as_slice().iter().enumerate().filter_map(age).collect()
+    }
+
+    /// The size of the batches from `from` on. May block on the disk.
+    pub fn bytes_from(&self, from: Offset) -> u64 {
+        self.ages_from(from).iter().map(|age| age.bytes).sum()
+    }
+}
+
+/// The size of the segment's batches below `offset`; 0 if the segment cannot be read there.
+fn bytes_below(segment: &Segment, offset: Offset, end_offset: Offset) -> u64 {
+    if offset <= segment.base_offset() {
+        return 0;
+    }
+    let Ok(file) = segment.file_to_read() else { return 0 };
+    let found = segment.find(&*file, offset, segment.visible(), end_offset);
+    if let Ok(Lookup::Batch(batch, _)) = found { batch.position } else { 0 }
 }

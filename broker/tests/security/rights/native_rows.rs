@@ -17,10 +17,20 @@ use super::setup::{FIRST, USER, allow, commit, create, fetch, find, init, join, 
 const ABSENT_BROKER: BrokerId = BrokerId::new(99);
 
 pub fn all() -> Vec<Row> {
-    [records(), topics(), groups(), queues(), cluster(), moves(), access(), between_brokers()]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        records(),
+        topics(),
+        groups(),
+        queues(),
+        cluster(),
+        moves(),
+        remote(),
+        access(),
+        between_brokers(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 fn records() -> Vec<Row> {
@@ -69,6 +79,26 @@ fn records() -> Vec<Row> {
         native(&[(Describe, Topic)], move |it| compact(it.id, false)).by_id(),
         native(&[(Alter, Topic)], move |it| compact(it.id, true)).by_id(),
         native(&[(Write, Topic)], |_| init(None)).or((IdempotentWrite, Cluster)).on_any_topic(),
+    ]
+}
+
+fn remote() -> Vec<Row> {
+    vec![
+        native(&[(Describe, Topic)], |_| n::DescribeTiersRequest { names: None })
+            .refusal(Refusal::Omission),
+        native(&[(Describe, Cluster)], |_| n::DescribeRemoteRequest {}),
+        native(&[(Alter, Cluster)], |it| n::VerifyRemoteRequest {
+            topic: it.id,
+            partition: FIRST,
+            from: Offset::ZERO,
+            records: false,
+        }),
+        native(&[], |_| n::AttachRemoteRequest {
+            take_over: false,
+            ignore_catalog: false,
+            validate_only: true,
+        })
+        .refusal(Refusal::Always),
     ]
 }
 

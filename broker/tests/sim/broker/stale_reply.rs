@@ -35,6 +35,7 @@ pub fn take_stale_for_refused(
             unfit: Vec::new(),
             insync_replicas_min: topic.insync_replicas_min(),
             awaits_sync: entry.awaits_sync,
+            unclean_epoch: entry.unclean_epoch,
         };
         if partition.leads_in(leadership.epoch) {
             partition.lead(&leadership, now).unwrap();

@@ -5,15 +5,17 @@ use std::sync::Arc;
 
 use thalweg_cluster::{
     AclsChanged, AnsweredRequest, AssignedReplica, Balance, BrokerChanged, BrokerFenceChanged,
-    BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered, Configs, ControllerChanged,
-    ControllerResponse, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    Endpoint, Factor, FactorChanged, FileMetadataLog, FileMetadataLogOptions, GroupConfigChanged,
+    BrokerRegistered, BrokerRemoved, CatalogBegun, CatalogName, CatalogWritten, ClusterCreated,
+    ClusterRecovered, Configs, ControllerChanged, ControllerResponse, CredentialsChanged,
+    DirectoryAssigned, DirectoryRegistered, DrainChanged, Endpoint, Factor, FactorChanged,
+    FileMetadataLog, FileMetadataLogOptions, GroupConfigChanged, HeadsChanged, KnownCatalog,
     LeaderEpochsRaised, MetadataIndex, MetadataLog, MetadataLogError, MetadataVersionRaised, Move,
     MoveReason, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsGranted,
     ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker, Replica, ReplicaEnd,
     RequestId, RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged, Sickness,
-    SicknessChanged, Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId,
-    Voters, VotersChanged, VotersChosen,
+    SicknessChanged, StoreClaim, StoreClaimChanged, StoreProblem, StoreProblemChanged, Term,
+    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId, Voters, VotersChanged,
+    VotersChosen,
 };
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -319,6 +321,7 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
     let changes = changes.map(|(name, value)| (name.to_owned(), value.map(str::to_owned)));
     let sickness = Some(Sickness::PacketLoss);
     let (first, end) = (ProducerId::new(1_000), ProducerId::new(2_000));
+    let name = CatalogName { number: 7, random: 9 };
     vec![
         vec![MetadataVersionRaised { version: 5 }.into()],
         vec![
@@ -327,6 +330,15 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
             ProducerIdsReserved { broker: BROKER, next: end }.into(),
             ProducerIdsGranted { user: "billing".to_owned(), first, end }.into(),
             GroupConfigChanged { group: "mail".to_owned(), changes: changes.into() }.into(),
+            HeadsChanged { heads: Vec::new() }.into(),
+            StoreClaimChanged { claim: StoreClaim { take_over: Some(7), ..StoreClaim::default() } }
+                .into(),
+            CatalogBegun {
+                catalog: KnownCatalog { name, time: thalweg_protocol::TimestampMs::new(5) },
+            }
+            .into(),
+            CatalogWritten { name }.into(),
+            StoreProblemChanged { broker: BROKER, problem: Some(StoreProblem::Failing) }.into(),
         ],
     ]
 }

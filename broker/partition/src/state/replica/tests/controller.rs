@@ -52,6 +52,7 @@ impl Controller {
             unfit: Vec::new(),
             insync_replicas_min: self.insync_replicas_min,
             awaits_sync: false,
+            unclean_epoch: LeaderEpoch::UNCHECKED,
         }
     }
 

@@ -1,0 +1,260 @@
+//! Attaches the store to a cluster that has lost metadata, was restored, or is new.
+//!
+//! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its settings or are created.
+//! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are compared as after a recovery.
+//! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it then writes a catalog with a
+//!    much higher number; its partitions get leaders once that catalog is written.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
+
+use super::partition_draft::{EPOCHS_SKIPPED, PartitionDraft};
+use super::placement::{Placement, index};
+use super::plan::Plan;
+use super::topic_settings::TopicSettings;
+use super::{Refusal, Rules, replicas};
+use crate::metadata::catalog::Catalog;
+use crate::metadata::field::fields;
+use crate::metadata::image::{Factor, Image, Topic};
+use crate::metadata::record::{
+    HeadsChanged, PartitionsAdded, Record, StoreClaimChanged, TopicCreated, TopicsGone,
+};
+use crate::metadata::tiering::{CatalogName, KnownCatalog, Ownership, StoreClaim};
+
+/// More catalogs than a former owner can write before it finds the first catalog of a take-over.
+const CATALOGS_SKIPPED: u64 = 1_000_000;
+
+fields! {
+    pub struct AttachOrder {
+        /// The newest catalog in the store, with its bytes.
+        pub newest: Option<(CatalogName, Bytes)>,
+        /// Whether the cluster writes to the store afterwards.
+        pub take_over: bool,
+        /// Whether the cluster keeps its own heads, although the catalog is unknown, damaged or missing.
+        pub ignore_catalog: bool,
+    }
+
+    /// The effect of an [`AttachOrder`].
+    #[derive(Default)]
+    pub struct Attachment {
+        /// The newest catalog, if it can be read.
+        pub catalog: Option<KnownCatalog>,
+        /// False if the cluster owns the store already.
+        pub is_changed: bool,
+        /// Whether the catalog's heads replace those of the cluster.
+        pub is_adopted: bool,
+        /// The number of tiered partitions afterwards.
+        pub partitions: u32,
+        pub created: Vec<TopicName>,
+        /// Tiered topics of the catalog that this cluster has deleted. An id is never used again.
+        pub skipped: Vec<TopicName>,
+        pub replaced: Vec<ReplacedRange>,
+    }
+
+    /// Offsets at which records of this cluster may be lost.
+    pub struct ReplacedRange {
+        pub topic: TopicName,
+        pub partition: PartitionIndex,
+        pub start: Offset,
+        pub end: Offset,
+    }
+}
+
+pub(crate) fn attach(
+    image: &Image,
+    order: &AttachOrder,
+    rules: &Rules,
+) -> Result<(Vec<Record>, Attachment), Refusal> {
+    let (claim, newest) = (image.tiering().claim(), order.newest.as_ref().map(|(name, _)| *name));
+    let catalog = read_catalog(order)?;
+    let mut attachment =
+        Attachment { catalog: catalog.as_ref().map(Catalog::label), ..Attachment::default() };
+    let ownership = image.tiering().ownership(newest);
+    let is_waiting = !claim.awaiting.is_empty() || claim.take_over.is_some();
+    attachment.is_changed = ownership != Ownership::Owner || is_waiting;
+    attachment.is_adopted = ownership == Ownership::Foreign && !order.ignore_catalog;
+    if planted(Defect::AttachKeepsHeads) {
+        attachment.is_adopted = false;
+    }
+    let mut plan = Plan::on(image);
+    if let Some(catalog) = catalog.as_ref().filter(|_| attachment.is_adopted) {
+        check_is_newer(claim, catalog.label().name)?;
+        attachment.replaced = replaced_ranges(image, catalog.image());
+        adopt(&mut plan, catalog.image(), rules, &mut attachment)?;
+    }
+    if attachment.is_changed {
+        plan.change_partitions(
+            |_| true,
+            |_, topic, draft| {
+                skip_epochs(topic, catalog.as_ref(), draft);
+            },
+        )?;
+        let mut skipped = CATALOGS_SKIPPED;
+        if planted(Defect::AttachWithNextNumber) {
+            skipped = 1;
+        }
+        let number = newest.map_or(0, |newest| newest.number).saturating_add(skipped);
+        let awaiting = if order.take_over { tiered_ids(plan.image()) } else { Vec::new() };
+        let take_over = order.take_over.then_some(number);
+        change_claim(&mut plan, StoreClaim { awaiting, take_over, ..StoreClaim::default() })?;
+    }
+    let partitions: usize = plan.image().tiered_topics().map(|it| it.partitions.len()).sum();
+    attachment.partitions = u32::try_from(partitions).unwrap_or(u32::MAX);
+    Ok((plan.into_records(), attachment))
+}
+
+/// Keeps the tiered partitions from getting leaders until the store is attached, because the store may have records that the
+/// metadata does not know. A cluster with a new id does not keep the names of catalogs.
+pub(super) fn await_store(plan: &mut Plan, keeps_catalogs: bool) -> Result<(), Refusal> {
+    let image = plan.image();
+    if !image.uses_store() {
+        return Ok(());
+    }
+    let kept = if keeps_catalogs { image.tiering().claim().clone() } else { StoreClaim::default() };
+    let claim = StoreClaim { awaiting: tiered_ids(image), take_over: None, ..kept };
+    change_claim(plan, claim)
+}
+
+fn change_claim(plan: &mut Plan, claim: StoreClaim) -> Result<(), Refusal> {
+    let revision = plan.image().tiering().claim().revision.wrapping_add(1);
+    plan.add(vec![StoreClaimChanged { claim: StoreClaim { revision, ..claim } }.into()])
+}
+
+fn tiered_ids(image: &Image) -> Vec<TopicId> {
+    image.tiered_topics().map(|topic| topic.id).collect()
+}
+
+fn read_catalog(order: &AttachOrder) -> Result<Option<Catalog>, Refusal> {
+    let reason = match order.newest.as_ref().map(|(name, bytes)| Catalog::decode(*name, bytes)) {
+        Some(Ok(catalog)) => return Ok(Some(catalog)),
+        _ if order.ignore_catalog => return Ok(None),
+        Some(Err(error)) => format!(
+            "{error}; remove that object to use the catalog before it, or keep this cluster's own lists of objects with \
+             --ignore-catalog"
+        ),
+        None => "it has no catalog; check the bucket and the prefix in tiering.url, and that a folder is mounted. If the \
+                 store is new, or lost for good, use --ignore-catalog"
+            .to_owned(),
+    };
+    Err(Refusal::Attach { reason })
+}
+
+/// The disks may no longer have the records that only the later catalog lists.
+fn check_is_newer(claim: &StoreClaim, newest: CatalogName) -> Result<(), Refusal> {
+    let Some(own) = claim.written.filter(|own| own.name > newest) else { return Ok(()) };
+    let reason = format!(
+        "its newest catalog, {newest}, is older than this cluster's catalog {}; check tiering.url and try again. If the store \
+         has lost that catalog, use --ignore-catalog",
+        own.name
+    );
+    Err(Refusal::Attach { reason })
+}
+
+fn skip_epochs(topic: &Topic, catalog: Option<&Catalog>, draft: &mut PartitionDraft<'_>) {
+    if planted(Defect::AttachKeepsEpochs) {
+        return draft.compare_again(1);
+    }
+    let at = TopicPartition::new(topic.id, draft.entry().index);
+    // A topic that is not tiered may have objects, too, and may be tiered later.
+    if let Some(epoch) = catalog.and_then(|catalog| catalog.leader_epoch(at)) {
+        draft.raise_above(epoch);
+    }
+    if topic.is_tiered() {
+        draft.compare_again(EPOCHS_SKIPPED);
+    }
+}
+
+fn adopt(
+    plan: &mut Plan,
+    catalog: &Image,
+    rules: &Rules,
+    attachment: &mut Attachment,
+) -> Result<(), Refusal> {
+    let mut placement = Placement::new(plan.image());
+    for stored in catalog.tiered_topics() {
+        if plan.image().was_deleted(stored.id) {
+            attachment.skipped.push(stored.name.clone());
+            continue;
+        }
+        if plan.image().topic(stored.id).is_none() {
+            plan.add(vec![empty_topic(plan.image(), stored)?])?;
+            attachment.created.push(stored.name.clone());
+        }
+        adopt_topic(plan, stored, rules, &mut placement)?;
+    }
+    let image = plan.image();
+    let is_news = |id: &TopicId| image.topic(*id).is_none() && !image.was_deleted(*id);
+    let topics = catalog.deleted.iter().copied().filter(is_news).collect();
+    let mut heads = catalog.tiering().heads_since(image.tiering());
+    heads.retain(|(at, _)| image.partition(*at).is_some());
+    plan.add(vec![TopicsGone { topics }.into(), HeadsChanged { heads }.into()])
+}
+
+/// The topic without partitions.
+fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
+    let name = stored.name.clone();
+    if image.topic_named(name.as_str()).is_some() {
+        let reason = format!(
+            "its catalog has a topic {name}, and so has this cluster, with another id; delete this cluster's topic first"
+        );
+        return Err(Refusal::Attach { reason });
+    }
+    let factor = Some(Factor::new(stored.replication_factor(), stored.is_automatic()));
+    let (configs, partitions) = (stored.configs.as_ref().clone(), Vec::new());
+    Ok(TopicCreated { topic: stored.id, name, internal: false, configs, partitions, factor }.into())
+}
+
+/// Gives a topic the partitions and the settings that it has in the catalog.
+fn adopt_topic(
+    plan: &mut Plan,
+    stored: &Topic,
+    rules: &Rules,
+    placement: &mut Placement,
+) -> Result<(), Refusal> {
+    let find = |plan: &Plan| {
+        plan.image()
+            .topic(stored.id)
+            .map(Arc::clone)
+            .ok_or(Refusal::UnknownTopicId { id: stored.id })
+    };
+    let topic = find(plan)?;
+    let missing = topic.partitions.len()..stored.partitions.len();
+    if !missing.is_empty() {
+        if !placement.has_live_broker() {
+            return Err(Refusal::NoBroker { name: stored.name.clone() });
+        }
+        let mut placing = placement.clone();
+        placing.turn_to(&topic);
+        let factor = topic.replication_factor().min(placing.broker_count());
+        let partitions: Vec<_> = missing.map(|at| placing.place(index(at), factor)).collect();
+        placement.recount(&[], &partitions);
+        plan.add(vec![PartitionsAdded { topic: stored.id, partitions }.into()])?;
+    }
+    let topic = find(plan)?;
+    let settings = TopicSettings::of(stored, &rules.topic_defaults);
+    let configs = settings.to_stored(topic.replicas_min(), plan.image().metadata_version());
+    plan.add(replicas::reconfigure(&topic, configs, rules))
+}
+
+/// A partition that takes writes may have other records than those that the catalog adds. And the disks may no longer have
+/// the records that only this cluster's own catalog lists.
+fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
+    let ranges = image.partitions().filter_map(|(topic, partition)| {
+        let at = TopicPartition::new(topic.id, partition.index);
+        let own = image.tiering().head(at);
+        let own_end = own.map_or(Offset::ZERO, |head| head.remote_end);
+        let stored_end = catalog.tiering().head(at).map_or(Offset::ZERO, |head| head.remote_end);
+        let takes_writes = partition.leader != BrokerId::NONE || !partition.isr.is_empty();
+        let (start, end) = if takes_writes && own_end < stored_end {
+            (own_end, stored_end)
+        } else {
+            own.map(|head| (stored_end.max(head.log_start), head.saved_end))?
+        };
+        let (topic, partition) = (topic.name.clone(), at.partition);
+        (start < end).then_some(ReplacedRange { topic, partition, start, end })
+    });
+    ranges.collect()
+}

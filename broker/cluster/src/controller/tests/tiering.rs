@@ -1,0 +1,249 @@
+//! The heads of tiered partitions, catalogs, and attaching a store.
+
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_storage::Head;
+use thalweg_storage::object::{ObjectName, ObjectRef};
+
+use super::{Cluster, at, id, new_topic, registration, report, restored};
+use crate::controller::{NewTopic, recover, replicas};
+use crate::metadata::record::Record;
+use crate::{
+    AttachOrder, Catalog, CatalogName, Configs, ControllerRequest, ControllerResponse, Extension,
+    KnownCatalog, StartRaise,
+};
+
+fn object(first: i64, end: i64, epoch: i32) -> ObjectRef {
+    let (first, end, epoch) = (Offset::new(first), Offset::new(end), LeaderEpoch::new(epoch));
+    ObjectRef {
+        name: ObjectName { first, end, epoch, random: 7 },
+        bytes: 1_000,
+        batch_bytes: 800,
+        trailer_bytes: 200,
+        largest_timestamp: TimestampMs::new(5),
+        last_append: TimestampMs::new(5),
+        last_epoch: epoch,
+    }
+}
+
+fn tiered() -> Cluster {
+    let mut cluster = Cluster::of(3);
+    cluster.rules.has_store = true;
+    let configs = [("remote.storage.enable".to_owned(), "true".to_owned())];
+    cluster.create(NewTopic { configs: configs.into(), ..new_topic("t", 1, 3) });
+    (1..=3).for_each(|broker| cluster.assign(broker, &[0]));
+    assert!(cluster.raise_start(0, 0));
+    cluster
+}
+
+impl Cluster {
+    fn accepts_change(&mut self, request: &ControllerRequest) -> bool {
+        match self.submit(request) {
+            Ok(ControllerResponse::Each { results }) => results[0].is_ok(),
+            other => other.is_ok(),
+        }
+    }
+
+    fn apply_records(&mut self, records: &[Record]) {
+        let (index, term) = (self.image.index().next(), self.image.term());
+        self.image = self.image.with_entry(index, term, records).unwrap();
+    }
+
+    fn head(&self) -> Head {
+        self.image.tiering().head(at(0)).unwrap()
+    }
+
+    fn raise_start(&mut self, epoch: i32, start: i64) -> bool {
+        let (leader_epoch, log_start) = (LeaderEpoch::new(epoch), Offset::new(start));
+        let raises = vec![StartRaise { partition: at(0), leader_epoch, log_start }];
+        self.accepts_change(&ControllerRequest::RaiseStarts { raises })
+    }
+
+    fn extend_head(&mut self, last: ObjectRef) -> bool {
+        let ObjectName { first, epoch: leader_epoch, .. } = last.name;
+        let (partition, newest) = (at(0), last.last_append);
+        let extensions =
+            vec![Extension { partition, leader_epoch, first, last, newest, bytes: 800 }];
+        self.accepts_change(&ControllerRequest::ExtendHeads { extensions })
+    }
+
+    /// Takes a catalog, and returns it with the request that begins it.
+    fn take_catalog(&self, number: u64) -> (Catalog, ControllerRequest) {
+        let name = CatalogName { number, random: 9 };
+        let catalog = KnownCatalog { name, time: TimestampMs::new(5) };
+        let revision = self.image.tiering().claim().revision;
+        (Catalog::of(&self.image, catalog), ControllerRequest::BeginCatalog { revision, catalog })
+    }
+
+    fn begin_catalog(&mut self, number: u64) -> Catalog {
+        let (catalog, request) = self.take_catalog(number);
+        assert!(self.accepts_change(&request));
+        catalog
+    }
+
+    fn confirm_catalog(&mut self, catalog: &Catalog) -> bool {
+        self.accepts_change(&ControllerRequest::ConfirmCatalog { name: catalog.label().name })
+    }
+}
+
+#[test]
+fn only_the_leader_continues_a_head_at_its_end() {
+    let mut cluster = tiered();
+    assert!(cluster.extend_head(object(0, 10, 0)));
+    assert!(!cluster.extend_head(object(5, 20, 0)), "objects overlap");
+    assert!(!cluster.extend_head(object(11, 20, 0)), "objects leave a gap");
+    cluster.fence(cluster.partition(0).leader.get());
+    assert!(!cluster.extend_head(object(10, 20, 0)), "a former leader extends");
+    assert!(!cluster.raise_start(0, 5), "a former leader deletes");
+    let epoch = cluster.partition(0).leader_epoch.get();
+    assert!(cluster.extend_head(object(10, 20, epoch)) && cluster.raise_start(epoch, 5));
+    assert_eq!((cluster.head().log_start.get(), cluster.head().remote_end.get()), (5, 20));
+    assert_eq!(restored(&cluster.image).tiering(), cluster.image.tiering());
+}
+
+#[test]
+fn saved_end_is_that_of_the_written_catalog() {
+    let mut cluster = tiered();
+    let (_, outdated) = cluster.take_catalog(1);
+    cluster.extend_head(object(0, 10, 0));
+    assert!(!cluster.accepts_change(&outdated), "a catalog lacks an object");
+    let first = cluster.begin_catalog(1);
+    cluster.extend_head(object(10, 20, 0));
+    let second = cluster.begin_catalog(2);
+    cluster.extend_head(object(20, 30, 0));
+    assert!(!cluster.confirm_catalog(&first), "an earlier catalog saves later objects");
+    assert!(cluster.confirm_catalog(&second));
+    assert_eq!(cluster.head().saved_end.get(), 20);
+    let foreign = CatalogName { number: 3, random: 1 };
+    assert_eq!(cluster.image.tiering().next_catalog(Some(foreign)), None, "a store is taken");
+    assert_eq!(cluster.image.tiering().next_catalog(Some(second.label().name)), Some(3));
+}
+
+#[test]
+fn switching_off_drops_the_head_and_ends_the_epoch() {
+    let mut cluster = tiered();
+    let topic = cluster.image.topic_named("t").unwrap();
+    let records = replicas::reconfigure(topic, Configs::default(), &cluster.rules);
+    cluster.apply_records(&records);
+    assert_eq!(cluster.image.tiering().head(at(0)), None);
+    assert!(cluster.partition(0).leader_epoch.get() > 0, "the epoch goes on");
+}
+
+#[test]
+fn recovered_cluster_continues_the_catalog() {
+    let mut cluster = tiered();
+    let old = cluster.image.clone();
+    cluster.extend_head(object(0, 10, 0));
+    let catalog = cluster.begin_catalog(1);
+    let name = catalog.label().name;
+    cluster.image = old;
+    cluster.apply_records(&recover(&cluster.image, id(2)).unwrap());
+    cluster.register(registration(2));
+    (2..=3).for_each(|broker| cluster.unfence(broker, &[report(0, 5)]));
+    assert_eq!(cluster.partition(0).leader.get(), -1, "a leader does not know the store");
+    let epoch = cluster.partition(0).leader_epoch.get();
+    let newest = Some((name, catalog.encode()));
+    let order = AttachOrder { newest, take_over: true, ignore_catalog: false };
+    cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
+    assert_eq!(cluster.head().remote_end.get(), 10, "objects are forgotten");
+    assert!(cluster.partition(0).leader_epoch.get() > epoch + 100, "epochs are used again");
+    let number = cluster.image.tiering().next_catalog(Some(name)).unwrap();
+    assert!(number > 100, "a late catalog would be newer");
+    let own = cluster.begin_catalog(number);
+    assert!(cluster.confirm_catalog(&own));
+    (2..=3).for_each(|broker| cluster.unfence(broker, &[report(0, 5)]));
+    assert!(cluster.image.tiering().claim().awaiting.is_empty());
+    assert_ne!(cluster.partition(0).leader.get(), -1);
+}
+
+#[test]
+fn catalog_notices_every_changed_byte() {
+    let mut cluster = tiered();
+    cluster.extend_head(object(0, 10, 0));
+    let catalog = cluster.begin_catalog(1);
+    let (name, bytes) = (catalog.label().name, catalog.encode());
+    assert_eq!(Catalog::decode(name, &bytes).unwrap().encode(), bytes);
+    for place in 0..bytes.len() {
+        let mut changed = bytes.to_vec();
+        changed[place] ^= 1;
+        assert!(Catalog::decode(name, &changed.into()).is_err(), "byte {place}");
+        assert!(Catalog::decode(name, &bytes.slice(..place)).is_err(), "{place} bytes");
+    }
+}
+
+#[test]
+fn defect_in_heads() {
+    let defects = [
+        (Defect::ExtendAnywhere, "objects overlap"),
+        (Defect::ExtendInAnyEpoch, "a former leader extends"),
+        (Defect::RaiseInAnyEpoch, "a former leader deletes"),
+    ];
+    assert_caught(&defects, |_| only_the_leader_continues_a_head_at_its_end());
+}
+
+#[test]
+fn defect_in_catalogs() {
+    let defects = [
+        (Defect::BeginOutdatedCatalog, "lacks an object"),
+        (Defect::ConfirmAnyCatalog, "saves later objects"),
+        (Defect::WriteOverForeignCatalog, "a store is taken"),
+    ];
+    assert_caught(&defects, |_| saved_end_is_that_of_the_written_catalog());
+}
+
+#[test]
+fn defect_in_switching_off() {
+    let defects = [(Defect::SwitchOffInSameEpoch, "the epoch goes on")];
+    assert_caught(&defects, |_| switching_off_drops_the_head_and_ends_the_epoch());
+}
+
+#[test]
+fn defect_in_attaching() {
+    let defects = [
+        (Defect::ElectBeforeAttach, "does not know the store"),
+        (Defect::AttachKeepsHeads, "objects are forgotten"),
+        (Defect::AttachKeepsEpochs, "epochs are used again"),
+        (Defect::AttachWithNextNumber, "a late catalog"),
+    ];
+    assert_caught(&defects, |_| recovered_cluster_continues_the_catalog());
+}
+
+#[test]
+fn catalog_of_metadata_version_5_is_read() {
+    let mut cluster = tiered();
+    cluster.extend_head(object(0, 10, 0));
+    cluster.raise_start(0, 3);
+    let catalog = cluster.begin_catalog(1);
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/golden/catalog-5.bin");
+    if std::env::var_os("BLESS").is_some() && !std::fs::exists(path).unwrap() {
+        std::fs::write(path, catalog.encode()).unwrap();
+    }
+    let read = Catalog::decode(catalog.label().name, &std::fs::read(path).unwrap().into()).unwrap();
+    assert_eq!(read.image().tiering().head(at(0)), catalog.image().tiering().head(at(0)));
+    assert_eq!(
+        (read.label(), read.leader_epoch(at(0))),
+        (catalog.label(), Some(LeaderEpoch::FIRST))
+    );
+}
+
+#[test]
+fn contradicting_settings_of_a_tiered_topic_are_refused() {
+    let mut cluster = tiered();
+    for (key, value, is_valid) in [
+        ("cleanup.policy", "compact,delete", false),
+        ("local.retention.ms", "-1", false),
+        ("local.retention.ms", "604800001", false),
+        ("local.retention.ms", "604800000", true),
+    ] {
+        let configs = [("remote.storage.enable", "true"), (key, value)];
+        let configs = configs.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        let topics = vec![NewTopic { configs, ..new_topic("u", 1, 3) }];
+        let response =
+            cluster.submit(&ControllerRequest::CreateTopics { topics, validate_only: true });
+        let Ok(ControllerResponse::TopicsCreated { topics }) = response else {
+            panic!("{response:?}")
+        };
+        assert_eq!(topics[0].is_ok(), is_valid, "{key}={value}");
+    }
+}

@@ -1,0 +1,115 @@
+//! A catalog: the copy of the topics' metadata that the controller writes to the store.
+//!
+//! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids, heads, and its own name. It has no
+//! brokers, users or ACLs. Its heads are those that hold once it is written: all their objects count as saved.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_storage::Head;
+
+use super::entry_id::EntryId;
+use super::image::{Image, Topic};
+use super::tiering::{CatalogName, KnownCatalog, StoreClaim, Tiering};
+use crate::log::stored::{decode_snapshot, encode_snapshot};
+use crate::log::stored_error::StoredError;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Catalog {
+    label: KnownCatalog,
+    image: Image,
+}
+
+/// Why a catalog cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{} in the store cannot be read: {reason}", name.key())]
+pub struct CatalogError {
+    name: CatalogName,
+    reason: String,
+}
+
+impl Catalog {
+    pub fn of(image: &Image, label: KnownCatalog) -> Self {
+        let mut tiering = Tiering::default();
+        for (at, head) in image.tiering.heads() {
+            tiering.set_head(at, Some(saved(head)));
+        }
+        tiering.set_claim(StoreClaim { written: Some(label), ..StoreClaim::default() });
+        let image = Image {
+            cluster: image.cluster,
+            metadata_version: image.metadata_version,
+            topics: Arc::clone(&image.topics),
+            names: Arc::clone(&image.names),
+            deleted: Arc::clone(&image.deleted),
+            partition_count: image.partition_count,
+            tiering,
+            ..Image::default()
+        };
+        Self { label, image }
+    }
+
+    pub fn encode(&self) -> Bytes {
+        let (index, term) = (self.image.index(), self.image.term());
+        encode_snapshot(&self.image, EntryId { index, term, checksum: 0 })
+    }
+
+    /// Reads the object that the store has under `name`.
+    pub fn decode(name: CatalogName, bytes: &Bytes) -> Result<Self, CatalogError> {
+        let refuse = |reason| CatalogError { name, reason };
+        let image = decode_snapshot(bytes).map_err(|error| refuse(in_words(error)))?.image;
+        let label = image.tiering.claim().written.filter(|label| label.name == name);
+        let label = label.ok_or_else(|| refuse("it was written under another name".to_owned()))?;
+        if let Some((at, _)) = image.tiering.heads().find(|(_, head)| !head.is_consistent()) {
+            return Err(refuse(format!("the head of partition {at} contradicts itself")));
+        }
+        Ok(Self { label, image })
+    }
+
+    pub const fn label(&self) -> KnownCatalog {
+        self.label
+    }
+
+    /// Its topics and heads.
+    pub const fn image(&self) -> &Image {
+        &self.image
+    }
+
+    /// The leader epoch of a partition; `None` if the catalog lacks the partition.
+    pub fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
+        self.image.partition(at).map(|partition| partition.leader_epoch)
+    }
+
+    /// Whether a new catalog of `image` would tell an attachment or a sweep nothing new. Replicas and ISRs do not count.
+    pub fn is_current(&self, image: &Image) -> bool {
+        let epochs = |topic: &Topic| -> Vec<LeaderEpoch> {
+            topic.partitions.iter().map(|partition| partition.leader_epoch).collect()
+        };
+        let is_same = |(old, new): (&Arc<Topic>, &Arc<Topic>)| {
+            Arc::ptr_eq(old, new)
+                || (old.id, &old.configs, old.factor) == (new.id, &new.configs, new.factor)
+                    && epochs(old) == epochs(new)
+        };
+        let heads = image.tiering.heads().map(|(at, head)| (at, saved(head)));
+        image.tiering.claim().written == Some(self.label)
+            && self.image.deleted == image.deleted
+            && self.image.topics.len() == image.topics.len()
+            && self.image.topics.values().zip(image.topics.values()).all(is_same)
+            && self.image.tiering.heads().eq(heads)
+    }
+}
+
+const fn saved(head: Head) -> Head {
+    Head { begun_end: head.remote_end, saved_end: head.remote_end, ..head }
+}
+
+fn in_words(error: StoredError) -> String {
+    match error {
+        StoredError::Damaged { reason, .. } => reason,
+        StoredError::Format { found } => {
+            format!("a later release has written it, in format {found}")
+        }
+        StoredError::Record { source, .. } => source.to_string(),
+        StoredError::Replay { source, .. } => source.to_string(),
+    }
+}

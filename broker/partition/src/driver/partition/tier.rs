@@ -1,0 +1,101 @@
+//! The part of a replica in tiered storage: its head, the records that may be uploaded, and those that may leave the disk.
+//!
+//! Never uses the store. The head comes from the image, on leaders and on followers.
+
+use std::sync::atomic::Ordering;
+
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_storage::Head;
+
+use super::Partition;
+use crate::error::PartitionError;
+
+/// The offsets that limit the deletion of local records.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DeletionBounds {
+    /// The records below it are deleted for clients, and need not stay on the disk.
+    pub(crate) deleted_end: Offset,
+    /// Retention may delete the records below it.
+    pub(crate) retention_end: Offset,
+}
+
+impl Partition {
+    /// `None` without tiering, and until the first leader has created the head.
+    pub fn head(&self) -> Option<Head> {
+        *self.head.locked()
+    }
+
+    /// Sets the head of an image. Call it before [`lead`](Self::lead) gets the epoch of the same image.
+    pub fn set_head(&self, head: Option<Head>) {
+        *self.head.locked() = head;
+        let start = head.map_or(Offset::NONE, |head| head.log_start).get();
+        if self.head_start.swap(start, Ordering::AcqRel) != start {
+            self.waiters.wake_readers();
+        }
+    }
+
+    /// The first offset that clients can read. The records below the
+    /// [local start](thalweg_storage::LogReader::local_start) are only in the store.
+    pub fn log_start(&self) -> Offset {
+        let start = Offset::new(self.head_start.load(Ordering::Acquire));
+        if start == Offset::NONE { self.reader.local_start() } else { start }
+    }
+
+    /// The records below it are synced, committed and decided, so no object that has them is ever contradicted.
+    pub fn uploadable_end(&self) -> Offset {
+        let mut committed_end = self.high_watermark();
+        let mut decided_end = self.reader.last_stable_offset(committed_end);
+        if planted(Defect::UploadUncommitted) {
+            (committed_end, decided_end) = (self.reader.log_end(), self.reader.log_end());
+        }
+        if planted(Defect::UploadUndecided) {
+            decided_end = committed_end;
+        }
+        decided_end.min(committed_end).min(self.reader.synced_end())
+    }
+
+    /// Whether settings or head show tiering. While it is switched on or off, one of them is ahead.
+    fn is_tiered(&self) -> bool {
+        self.settings.load().tiering.is_some() || self.head().is_some()
+    }
+
+    /// Call it under the `log` lock, under which the settings change.
+    pub(crate) fn deletion_bounds(&self) -> DeletionBounds {
+        let high_watermark = self.high_watermark();
+        if !self.is_tiered() {
+            return DeletionBounds { deleted_end: Offset::ZERO, retention_end: high_watermark };
+        }
+        let head = self.head().unwrap_or(Head::at(Offset::ZERO));
+        let mut saved_end = head.saved_end;
+        if planted(Defect::TrimUnsaved) {
+            saved_end = head.remote_end;
+        }
+        if planted(Defect::TrimUnuploaded) {
+            saved_end = high_watermark;
+        }
+        DeletionBounds {
+            deleted_end: head.log_start.min(high_watermark),
+            retention_end: saved_end.max(self.reader.local_start()).min(high_watermark),
+        }
+    }
+
+    /// Refuses to delete the local records below `before` until the head has that log start. Otherwise the next leader would
+    /// offer records that are gone. Call it under the `log` lock.
+    pub(super) fn check_start_is_committed(
+        &self,
+        before: Offset,
+        epoch: LeaderEpoch,
+    ) -> Result<(), PartitionError> {
+        let log_start = self.log_start();
+        let mut is_committed = !self.is_tiered() || before <= log_start;
+        if planted(Defect::DeleteBeforeRaise) {
+            is_committed = true;
+        }
+        if is_committed {
+            return Ok(());
+        }
+        Err(PartitionError::StartNotCommitted { name: self.to_string(), epoch, log_start: before })
+    }
+}

@@ -1,0 +1,124 @@
+//! Describes the store as this broker sees it, and the tiers of the partitions that it leads. Sends no request to the store.
+
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::native::{
+    BlockingTransaction, DescribeRemoteRequest, DescribeRemoteResponse, DescribeTiersRequest,
+    DescribeTiersResponse, DescribedSweep, TieredPartition, TieredTopic,
+};
+use thalweg_protocol::{LeaderEpoch, Offset};
+
+use super::store::described;
+use crate::api::in_pool::answer_all;
+use crate::api::named_topics::{by_name, check_size, count, size};
+use crate::api::native_fields::{self, millis};
+use crate::api::{
+    Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict, View,
+};
+use crate::cluster::{StoreProblem, Topic};
+use crate::partition::Partition;
+use crate::tiering::{StoreState, TieringReport};
+
+impl Call for DescribeRemoteRequest {
+    type Response = DescribeRemoteResponse;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.whole(Operation::Describe, Resource::Cluster)
+    }
+
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
+        let (image, report) = (services.metadata.image(), services.tiering.locked());
+        let url = services.config.tiering.url.as_ref().map(|url| url.0.clone());
+        let state = if url.is_some() {
+            report.state
+        } else {
+            StoreState::Unusable(StoreProblem::NotConfigured)
+        };
+        let explained = state.problem().map(|problem| problem.to_string());
+        let claim = image.tiering().claim();
+        Started::Ready(Ok(DescribeRemoteResponse {
+            broker: services.table.me(),
+            url,
+            state: state.code().to_owned(),
+            problem: report
+                .check_error
+                .clone()
+                .or(explained)
+                .or_else(|| report.catalog_error.clone()),
+            newest_catalog: report.newest_catalog.map(|name| name.to_string()),
+            own_catalog: claim.written.map(described),
+            awaiting_topics: native_fields::count(claim.awaiting.len()),
+            sweep: report.sweep.as_ref().map(|(time, sweep)| DescribedSweep {
+                time: *time,
+                deleted_objects: sweep.deleted_objects,
+                missing_objects: sweep.missing_objects,
+                unknown_folders: sweep.unknown_folders,
+                problem: sweep.problem.clone(),
+            }),
+        }))
+    }
+}
+
+impl Call for DescribeTiersRequest {
+    type Response = DescribeTiersResponse;
+
+    /// Each topic needs the right to describe it: the handler finds topics through the view.
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        let topics = count(&services, self.names.as_deref());
+        let view = Guard::new(&services, &context).view();
+        answer_all(services, topics, move |services| answer(services, &view, &self))
+    }
+}
+
+fn answer(
+    services: &Services,
+    view: &View,
+    request: &DescribeTiersRequest,
+) -> Result<DescribeTiersResponse, Failure> {
+    let mut topics = by_name(view, request.names.as_deref());
+    topics.retain(|it| it.as_ref().is_ok_and(|it| request.names.is_some() || it.is_tiered()));
+    check_size(services, topics.iter().map(|topic| size(topic, 0)))?;
+    // An error of the store may name its server and its bucket.
+    let shows_problems = view.allows(Operation::Describe, Resource::Cluster);
+    let report = services.tiering.locked();
+    let describe = |topic: &Topic| {
+        let led = topic.partition_ids().zip(&topic.partitions).filter_map(|(at, entry)| {
+            let epoch = entry.leader_epoch;
+            let partition = services.table.get(at).ok().filter(|it| it.leads_in(epoch))?;
+            let tiers = tiers(&partition, epoch, &report);
+            Some(TieredPartition { problem: tiers.problem.filter(|_| shows_problems), ..tiers })
+        });
+        let partitions: Vec<_> = led.collect();
+        let name = topic.name.to_string();
+        (!partitions.is_empty()).then_some(TieredTopic { topic: topic.id, name, partitions })
+    };
+    let topics = topics.iter().flatten().filter_map(|topic| describe(topic)).collect();
+    Ok(DescribeTiersResponse { topics })
+}
+
+fn tiers(
+    partition: &Partition,
+    leader_epoch: LeaderEpoch,
+    report: &TieringReport,
+) -> TieredPartition {
+    let (at, head, reader) = (partition.at(), partition.head(), partition.reader());
+    let backlog = report.backlogs.get(&at).cloned().unwrap_or_default();
+    let open = reader.open_transactions().into_iter().next().filter(|_| head.is_some());
+    TieredPartition {
+        partition: at.partition,
+        leader_epoch,
+        log_start: partition.log_start(),
+        local_start: reader.local_start(),
+        remote_end: head.map_or(Offset::NONE, |head| head.remote_end),
+        saved_end: head.map_or(Offset::NONE, |head| head.saved_end),
+        remote_bytes: report.remote_bytes.get(&at).copied(),
+        backlog_bytes: backlog.bytes,
+        backlog_ms: millis(backlog.age),
+        transaction: open
+            .map(|it| BlockingTransaction { producer: it.pair.id, first_offset: it.first_offset }),
+        problem: backlog.problem,
+    }
+}

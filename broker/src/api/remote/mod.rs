@@ -1,0 +1,6 @@
+//! Describes, verifies and attaches the store of tiered topics.
+
+mod attach;
+mod describe;
+mod store;
+mod verify;

@@ -1,0 +1,80 @@
+//! Checks the objects of one partition, for a short time. The client continues with further requests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::native::{DamagedObject, VerifyRemoteRequest, VerifyRemoteResponse};
+use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_remote::{Chain, Depth, Objects, RemoteError};
+use tokio::time::Instant;
+
+use super::store::{objects, store_failed};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
+
+/// After this time no further object is begun.
+const STEP_MAX: Duration = Duration::from_secs(2);
+
+impl Call for VerifyRemoteRequest {
+    type Response = VerifyRemoteResponse;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.whole(Operation::Alter, Resource::Cluster)
+    }
+
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        Started::pending(async move {
+            let at = TopicPartition::new(self.topic, self.partition);
+            let partition = services.table.get(at)?;
+            partition.check_leads(LeaderEpoch::UNCHECKED)?;
+            let mut response =
+                VerifyRemoteResponse { next: None, objects: 0, bytes: 0, damaged: Vec::new() };
+            let chain = partition.head().and_then(|head| Chain::of(at, &head));
+            let Some(chain) = chain.filter(|it| self.from < it.last.name.end) else {
+                return Ok(response);
+            };
+            // Without the cache of trailers, which would hide damage.
+            let objects = Objects::new(Arc::clone(objects(&services)?.store()), 0);
+            let chain = Chain { log_start: chain.log_start.max(self.from), ..chain };
+            let depth = if self.records { Depth::Records } else { Depth::Trailer };
+            let deadline = Instant::now() + STEP_MAX.min(context.timeout / 4);
+            let oldest = match objects.oldest(&chain).await {
+                Ok(oldest) => oldest.objects,
+                // The objects that only a damaged list names cannot be reached.
+                Err(error) => return add_damage(response, error),
+            };
+            for object in oldest {
+                if let Err(error) = objects.verify(at, &object, depth).await {
+                    response = add_damage(response, error)?;
+                }
+                response.objects += 1;
+                response.bytes += object.bytes;
+                response.next = Some(object.name.end).filter(|end| *end < chain.last.name.end);
+                if Instant::now() >= deadline {
+                    break;
+                }
+            }
+            Ok(response)
+        })
+    }
+}
+
+/// Fails if the error is that of the store, and not of one object.
+fn add_damage(
+    mut response: VerifyRemoteResponse,
+    error: RemoteError,
+) -> Result<VerifyRemoteResponse, Failure> {
+    match error {
+        RemoteError::Store(error) => Err(store_failed(&error)),
+        // The object of a lost range is intact.
+        RemoteError::Lost { .. } => Ok(response),
+        RemoteError::Damaged { key, offsets, problem } => {
+            response.damaged.push(DamagedObject {
+                key,
+                start: offsets.start,
+                end: offsets.end,
+                problem,
+            });
+            Ok(response)
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Opens the store, and starts the tasks of tiered storage.
+
+use std::sync::{Arc, Mutex};
+
+use thalweg_remote::{Backend, Cache, OpenError, Patience, StoreClient, StoreOptions};
+use tokio::sync::watch;
+
+use super::error::StartError;
+use super::listening::Listening;
+use super::parts::Parts;
+use crate::config::Text;
+use crate::tiering::{TieringOptions, TieringReport, retain, sweep_store, upload, write_catalogs};
+
+/// The store with its cache; `None` without `tiering.url`. Checks the settings and their files, and sends no request: a
+/// broker starts while the store is down.
+pub(super) fn open_store(listening: &Listening) -> Result<Option<Cache>, StartError> {
+    let config = &listening.config.tiering;
+    let text = |text: &Option<Text>| text.as_ref().map(|text| text.0.clone());
+    let Some(url) = text(&config.url) else { return Ok(None) };
+    let options = StoreOptions {
+        url,
+        endpoint: text(&config.endpoint),
+        region: text(&config.region),
+        ca_file: config.ca_file.clone(),
+        credentials_file: config.credentials_file.clone(),
+        cloud_identity: config.cloud_identity,
+        allow_cleartext: config.allow_cleartext,
+    };
+    let backend = Arc::new(Backend::open(&options).map_err(invalid)?);
+    let files: Vec<_> = options.credentials_file.into_iter().chain(options.ca_file).collect();
+    if !files.is_empty() {
+        let backend = Arc::clone(&backend);
+        let reload = move || backend.reload().map_err(invalid);
+        listening.auth.reloader.watch("the credentials and CAs of the store", files, reload)?;
+    }
+    let metrics = Some(listening.metrics.store.clone());
+    let client =
+        StoreClient::start(backend, Patience::default(), metrics).map_err(StartError::Thread)?;
+    Ok(Some(Cache::new(client, config.half_of_memory())))
+}
+
+fn invalid(OpenError { option, problem }: OpenError) -> StartError {
+    StartError::Store { option, problem }
+}
+
+impl Parts {
+    /// Returns the observations of the tasks.
+    pub(super) fn tier(&self) -> Arc<Mutex<TieringReport>> {
+        let options = TieringOptions {
+            config: Arc::clone(&self.listening.config),
+            table: Arc::clone(&self.table),
+            metadata: self.membership.metadata.clone(),
+            objects: self.cache.as_ref().map(|cache| cache.objects().clone()),
+            clock: Arc::clone(&self.listening.clock),
+            metrics: Arc::clone(&self.listening.metrics.tiering),
+            report: Arc::default(),
+        };
+        let (written, to_sweep) = watch::channel(None);
+        self.spawn("uploads", upload(options.clone()));
+        self.spawn("remote retention", retain(options.clone()));
+        self.spawn("catalogs", write_catalogs(options.clone(), written));
+        self.spawn("sweep", sweep_store(options.clone(), to_sweep));
+        options.report
+    }
+}

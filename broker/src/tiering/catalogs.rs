@@ -1,0 +1,153 @@
+//! Decides when the controller writes a catalog. Pure.
+//!
+//! ```text
+//!     idle     -> checking : the interval is over, and the topics or heads have changed
+//!     checking -> begun    : the cluster may write after the newest catalog in the store
+//!     begun    -> stored   : an image has the catalog as the last that was begun, and the store has confirmed it
+//!     stored   -> idle     : an image has the catalog as written
+//!     any      -> idle     : the image has another last catalog, or another controller
+//! ```
+//!
+//! A new controller always writes a catalog, because its predecessor may have ended just after the last change.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{BrokerId, TimestampMs};
+use thalweg_remote::{Store, StoreError};
+use thalweg_storage::object::CATALOG_FOLDER;
+
+use crate::base::Monotonic;
+use crate::cluster::{Catalog, CatalogName, ControllerRequest, Image, KnownCatalog};
+
+/// The pause after a step that has had no effect.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// The newest catalog in a store.
+pub async fn newest_catalog(store: &dyn Store) -> Result<Option<CatalogName>, StoreError> {
+    let listing = store.list(CATALOG_FOLDER).await?;
+    Ok(listing.objects.iter().filter_map(|listed| CatalogName::parse(&listed.name)).max())
+}
+
+/// Work for the driver, which ends each step before it asks for the next step.
+#[derive(Debug)]
+pub enum CatalogStep {
+    /// Pass the [`newest_catalog`] to [`CatalogWriter::checked`], unless the store fails.
+    Check,
+    /// Only an image shows the outcome.
+    Submit(Box<ControllerRequest>),
+    /// Put the catalog under its name, and call [`CatalogWriter::stored`] if the store confirms that.
+    Store(Arc<Catalog>),
+}
+
+#[derive(Debug, Default)]
+enum State {
+    #[default]
+    Idle,
+    Checked(Option<CatalogName>),
+    Begun(Arc<Catalog>),
+    Stored(Arc<Catalog>),
+}
+
+#[derive(Debug)]
+pub struct CatalogWriter {
+    me: BrokerId,
+    interval: Duration,
+    state: State,
+    /// The earliest time of the next check, or of the repetition of a step.
+    due: Monotonic,
+    written: Option<Arc<Catalog>>,
+}
+
+impl CatalogWriter {
+    pub const fn new(me: BrokerId, interval: Duration) -> Self {
+        Self { me, interval, state: State::Idle, due: Monotonic::ZERO, written: None }
+    }
+
+    /// The last catalog that this broker has written while it is the controller. Sweeps work only from such a catalog.
+    pub const fn written(&self) -> Option<&Arc<Catalog>> {
+        self.written.as_ref()
+    }
+
+    /// The next step, if one is due. `time` and `random` label a new catalog.
+    pub fn next(
+        &mut self,
+        image: &Image,
+        now: Monotonic,
+        (time, random): (TimestampMs, u64),
+    ) -> Option<CatalogStep> {
+        let claim = image.tiering().claim();
+        if image.controller() != self.me {
+            (self.state, self.written) = (State::Idle, None);
+            return None;
+        }
+        let last_begun = claim.begun.last().copied();
+        match std::mem::take(&mut self.state) {
+            State::Idle => self.check(image, now),
+            State::Checked(newest) => {
+                let number = image.tiering().next_catalog(newest)?;
+                let label = KnownCatalog { name: CatalogName { number, random }, time };
+                let catalog = Arc::new(Catalog::of(image, label));
+                if planted(Defect::SweepUnwritten) {
+                    self.written = Some(Arc::clone(&catalog));
+                }
+                (self.state, self.due) = (State::Begun(catalog), now);
+                let revision = claim.revision;
+                Some(submit(ControllerRequest::BeginCatalog { revision, catalog: label }))
+            }
+            State::Begun(catalog) if last_begun == Some(catalog.label()) => {
+                self.state = State::Begun(Arc::clone(&catalog));
+                self.take_turn(now).then_some(CatalogStep::Store(catalog))
+            }
+            State::Stored(catalog) if last_begun == Some(catalog.label()) => {
+                let name = catalog.label().name;
+                self.state = State::Stored(catalog);
+                self.take_turn(now).then(|| submit(ControllerRequest::ConfirmCatalog { name }))
+            }
+            State::Stored(catalog) if claim.written == Some(catalog.label()) => {
+                (self.written, self.due) = (Some(catalog), now.plus(self.interval));
+                None
+            }
+            State::Begun(_) | State::Stored(_) => {
+                self.due = now.plus(self.interval.min(RETRY));
+                None
+            }
+        }
+    }
+
+    fn check(&mut self, image: &Image, now: Monotonic) -> Option<CatalogStep> {
+        // Partitions wait for the catalog of a take-over.
+        let is_urgent = image.tiering().claim().take_over.is_some();
+        let interval = if is_urgent { self.interval.min(RETRY) } else { self.interval };
+        self.due = self.due.min(now.plus(interval));
+        if now < self.due || !image.uses_store() {
+            return None;
+        }
+        self.due = now.plus(interval);
+        self.written.as_ref().is_none_or(|it| !it.is_current(image)).then_some(CatalogStep::Check)
+    }
+
+    /// Whether a step is due. Its repetition then waits.
+    fn take_turn(&mut self, now: Monotonic) -> bool {
+        let is_due = self.due <= now;
+        if is_due {
+            self.due = now.plus(self.interval.min(RETRY));
+        }
+        is_due
+    }
+
+    pub fn checked(&mut self, newest: Option<CatalogName>) {
+        self.state = State::Checked(newest);
+    }
+
+    pub fn stored(&mut self) {
+        if let State::Begun(catalog) = std::mem::take(&mut self.state) {
+            (self.state, self.due) = (State::Stored(catalog), Monotonic::ZERO);
+        }
+    }
+}
+
+fn submit(request: ControllerRequest) -> CatalogStep {
+    CatalogStep::Submit(Box::new(request))
+}

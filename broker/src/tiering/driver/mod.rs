@@ -1,0 +1,11 @@
+//! The tasks that execute the steps of the planners. They sleep until the cluster has its first tiered topic.
+
+mod controller;
+mod options;
+mod retention;
+mod uploader;
+
+pub(crate) use controller::{sweep_store, write_catalogs};
+pub(crate) use options::TieringOptions;
+pub(crate) use retention::retain;
+pub(crate) use uploader::upload;

@@ -1,0 +1,69 @@
+//! The parts of the broker that the tasks of tiering share, and their timer.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use thalweg_remote::Objects;
+use tokio::time::{Interval, MissedTickBehavior};
+
+use crate::base::Clock;
+use crate::cluster::{ControllerRequest, Image, MetadataHandle};
+use crate::config::BrokerConfig;
+use crate::metrics::TieringMetrics;
+use crate::partition::Table;
+use crate::tiering::report::TieringReport;
+
+/// The longest time between two looks at the logs and the image.
+const TICK_MAX: Duration = Duration::from_secs(1);
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub(crate) struct TieringOptions {
+    pub(crate) config: Arc<BrokerConfig>,
+    pub(crate) table: Arc<Table>,
+    pub(crate) metadata: MetadataHandle,
+    /// `None` without `tiering.url`.
+    pub(crate) objects: Option<Objects>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) metrics: Arc<TieringMetrics>,
+    pub(crate) report: Arc<Mutex<TieringReport>>,
+}
+
+impl TieringOptions {
+    /// The planners repeat a request until an image shows its effect.
+    pub(super) async fn submit(&self, request: ControllerRequest) {
+        let name = request.name();
+        if let Err(error) = Box::pin(self.metadata.submit(request, REQUEST_TIMEOUT)).await {
+            tracing::debug!(request = name, %error, "a request for tiered storage has failed");
+        }
+    }
+
+    pub(super) fn ticks(&self) -> Ticks {
+        let mut timer =
+            tokio::time::interval(self.config.tiering.interval_ms.duration().min(TICK_MAX));
+        timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Ticks { metadata: self.metadata.clone(), timer, is_idle: true }
+    }
+}
+
+/// A timer that stands still while the cluster does not use a store.
+pub(super) struct Ticks {
+    metadata: MetadataHandle,
+    timer: Interval,
+    is_idle: bool,
+}
+
+impl Ticks {
+    /// Waits for the next tick, and returns the image of that moment. May be cancelled.
+    pub(super) async fn next(&mut self) -> Arc<Image> {
+        if self.is_idle {
+            let mut images = self.metadata.subscribe();
+            drop(images.wait_for(|image| image.uses_store()).await);
+        }
+        self.timer.tick().await;
+        let image = self.metadata.image();
+        self.is_idle = !image.uses_store();
+        image
+    }
+}

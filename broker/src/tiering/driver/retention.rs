@@ -1,0 +1,75 @@
+//! Executes the rounds of [`LogStarts`]. It also runs without a store, and never waits for the store.
+
+use thalweg_foundation::MutexExt;
+use thalweg_remote::{Chain, Objects, Oldest};
+
+use super::options::TieringOptions;
+use crate::base::{FutureSet, Monotonic, run_blocking};
+use crate::cluster::ControllerRequest;
+use crate::metrics::amount;
+use crate::tiering::led::{Led, led_partitions};
+use crate::tiering::log_starts::{LogStarts, RetentionFacts};
+
+/// A broker that has just started needs the lists of all its partitions, and must leave requests to readers.
+const READS_MAX: usize = 8;
+
+/// Runs until it is cancelled.
+pub(crate) async fn retain(options: TieringOptions) {
+    let interval = options.config.storage.retention_check_interval_ms.duration();
+    let (mut ticks, mut reading) =
+        (options.ticks(), FutureSet::<(Chain, Option<Oldest>)>::default());
+    let (mut starts, mut next_round) = (LogStarts::default(), Monotonic::ZERO);
+    // At most one for each partition and log start.
+    let mut unread: Vec<Chain> = Vec::new();
+    loop {
+        while reading.len() < READS_MAX
+            && let Some(chain) = unread.pop()
+        {
+            reading.push(read(options.objects.as_ref(), chain));
+        }
+        let image = tokio::select! {
+            image = ticks.next() => image,
+            Some((chain, oldest)) = reading.next() => {
+                starts.list_read(&chain, oldest);
+                continue;
+            }
+        };
+        let mut led = led_partitions(&options.table, &image);
+        starts.observe(&led);
+        show_sizes(&options, &starts, &led);
+        let now = options.clock.now();
+        if now < next_round {
+            led.retain(|led| starts.is_urgent(led));
+        } else {
+            next_round = now.plus(interval);
+        }
+        if led.is_empty() {
+            continue;
+        }
+        let facts: Vec<_> =
+            run_blocking(move || led.iter().map(RetentionFacts::of).collect()).await;
+        let round = starts.round(&facts, options.clock.wall());
+        unread.extend(round.reads);
+        if !round.raises.is_empty() {
+            options.submit(ControllerRequest::RaiseStarts { raises: round.raises }).await;
+        }
+    }
+}
+
+async fn read(objects: Option<&Objects>, chain: Chain) -> (Chain, Option<Oldest>) {
+    let Some(objects) = objects else { return (chain, None) };
+    let oldest = objects.oldest(&chain).await.inspect_err(|error| {
+        tracing::warn!(%error, "retention cannot read a list of objects; trying again");
+    });
+    (chain, oldest.ok())
+}
+
+fn show_sizes(options: &TieringOptions, starts: &LogStarts, all: &[Led]) {
+    let size = |led: &Led| {
+        let at = led.partition.at();
+        Some((at, starts.remote_bytes(at, led.epoch, &led.head?)?))
+    };
+    let mut report = options.report.locked();
+    report.remote_bytes = all.iter().filter_map(size).collect();
+    options.metrics.remote_bytes.set(amount(report.remote_bytes.values().sum()));
+}

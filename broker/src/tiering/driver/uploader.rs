@@ -1,0 +1,164 @@
+//! Executes the steps of [`Uploads`], and reports whether this broker can use the store.
+
+use std::sync::Arc;
+
+use thalweg_foundation::MutexExt;
+use thalweg_remote::Objects;
+use thalweg_storage::object::{BuiltObject, ObjectList};
+
+use super::options::TieringOptions;
+use crate::base::{FutureSet, run_blocking};
+use crate::cluster::{ControllerRequest, Image, Ownership, StoreProblem};
+use crate::metrics::amount;
+use crate::tiering::catalogs::newest_catalog;
+use crate::tiering::led::led_partitions;
+use crate::tiering::report::StoreState;
+use crate::tiering::uploads::{Job, UploadFacts, UploadOptions, UploadStep, Uploads};
+
+/// The result of a step.
+enum Done {
+    ListRead(Job, Result<ObjectList, String>),
+    Built(Job, Box<Result<BuiltObject, String>>),
+    Stored(Job, Result<(), String>),
+    Checked(Option<Ownership>),
+    Submitted,
+}
+
+/// Runs until it is cancelled. Without a store, it only measures the backlog and reports that.
+pub(crate) async fn upload(options: TieringOptions) {
+    let mut uploads = Uploads::new(UploadOptions::of(&options.config));
+    let (mut ticks, mut running) = (options.ticks(), FutureSet::<Done>::default());
+    options.metrics.upload_delay.set(options.config.tiering.upload_delay_ms.duration());
+    loop {
+        tokio::select! {
+            image = ticks.next() => observe(&options, image, &mut uploads).await,
+            Some(done) = running.next() => {
+                let now = options.clock.now();
+                match done {
+                    Done::ListRead(job, list) => uploads.list_read(job, list, now),
+                    Done::Built(job, built) => uploads.built(job, *built, now),
+                    Done::Stored(job, stored) => uploads.stored(job, stored, now),
+                    Done::Checked(ownership) => uploads.checked(ownership, now),
+                    Done::Submitted => {}
+                }
+            }
+        }
+        for step in uploads.next(options.clock.now(), &mut || fastrand::u64(..)) {
+            running.push(execute(&options, step));
+        }
+    }
+}
+
+async fn observe(options: &TieringOptions, image: Arc<Image>, uploads: &mut Uploads) {
+    let (metrics, claim) = (&options.metrics, image.tiering().claim());
+    metrics.awaiting_topics.set(amount(claim.awaiting.len() as u64));
+    let age_ms = claim.written.map_or(0, |catalog| options.clock.wall().since(catalog.time));
+    metrics.catalog_age.set(amount(u64::try_from(age_ms / 1_000).unwrap_or(0)));
+    let led = led_partitions(&options.table, &image);
+    let facts = run_blocking(move || led.iter().filter_map(UploadFacts::of).collect()).await;
+    let now = options.clock.now();
+    uploads.observe(facts, now);
+    let backlogs = uploads.backlogs(now);
+    metrics.backlog_bytes.set(amount(backlogs.values().map(|it| it.bytes).sum()));
+    metrics.backlog_seconds.set(backlogs.values().map(|it| it.age).max().unwrap_or_default());
+    options.report.locked().backlogs = backlogs;
+}
+
+async fn execute(options: &TieringOptions, step: UploadStep) -> Done {
+    let objects = || options.objects.as_ref().expect("only the owner of a store gets this step");
+    match step {
+        UploadStep::ReadList(job, chain) => {
+            Done::ListRead(job, objects().list_after(&chain).await.map_err(|it| it.to_string()))
+        }
+        UploadStep::Build(job, order) => {
+            let partition = options.table.get(job.partition).map_err(|it| it.to_string());
+            let build = move || partition.and_then(|partition| order.build(&partition));
+            Done::Built(job, Box::new(run_blocking(build).await))
+        }
+        UploadStep::Upload(job, built) => {
+            Done::Stored(job, store(options, objects(), &built).await)
+        }
+        UploadStep::Check => Done::Checked(check(options).await),
+        UploadStep::Commit(extensions) => {
+            options.submit(ControllerRequest::ExtendHeads { extensions }).await;
+            Done::Submitted
+        }
+    }
+}
+
+async fn store(
+    options: &TieringOptions,
+    objects: &Objects,
+    built: &BuiltObject,
+) -> Result<(), String> {
+    let (metrics, name) = (&options.metrics, built.object.name);
+    if let Err(error) = objects.upload(built).await {
+        metrics.upload_failures.increment(1);
+        tracing::warn!(%error, "an upload has failed; trying again");
+        return Err(error.to_string());
+    }
+    metrics.uploaded_objects.increment(1);
+    metrics.uploaded_bytes.increment(built.object.bytes);
+    if built.object.is_lost() {
+        metrics.lost_offsets.increment(name.end.since(name.first).unsigned_abs());
+        tracing::warn!(partition = %built.partition, from = %name.first, to = %name.end, "no replica has these records: storing them as a lost range");
+    }
+    Ok(())
+}
+
+/// Finds out whether the store has the cluster's catalog; `None` if that is unknown.
+async fn check(options: &TieringOptions) -> Option<Ownership> {
+    let Some(objects) = &options.objects else {
+        publish(options, StoreState::Unusable(StoreProblem::NotConfigured), None).await;
+        return None;
+    };
+    let before = options.metadata.image();
+    let newest = match newest_catalog(&**objects.store()).await {
+        Ok(newest) => newest,
+        Err(error) => {
+            let failing = StoreState::Unusable(StoreProblem::Failing);
+            publish(options, failing, Some(error.to_string())).await;
+            return None;
+        }
+    };
+    // A catalog may be written during the listing, so either image may be the one that knows the listed name.
+    let mut ownership = before.tiering().ownership(newest);
+    if ownership == Ownership::Foreign {
+        ownership = options.metadata.image().tiering().ownership(newest);
+    }
+    options.report.locked().newest_catalog = newest;
+    let state = match ownership {
+        Ownership::Owner => StoreState::Ready,
+        Ownership::Unused => StoreState::Starting,
+        Ownership::Missing => StoreState::Unusable(StoreProblem::NoCatalog),
+        Ownership::Foreign => StoreState::Unusable(StoreProblem::UnknownCatalog),
+    };
+    publish(options, state, None).await;
+    Some(ownership)
+}
+
+/// Shows the result of a check. Only a result that two checks in a row have found raises an alarm: a single one may be due to
+/// an image that is behind.
+async fn publish(options: &TieringOptions, state: StoreState, error: Option<String>) {
+    let former = {
+        let mut report = options.report.locked();
+        report.check_error.clone_from(&error);
+        std::mem::replace(&mut report.state, state)
+    };
+    if state.problem().is_some() && former != state {
+        return;
+    }
+    let (image, broker) = (options.metadata.image(), options.table.me());
+    let problem = state.problem().filter(|_| image.tiered_topics().next().is_some());
+    options.metrics.store_unusable.set(u8::from(problem.is_some()));
+    options.metrics.unknown_catalog.set(u8::from(problem == Some(StoreProblem::UnknownCatalog)));
+    if image.tiering().problems().get(&broker).copied() == problem {
+        return;
+    }
+    if let Some(problem) = problem {
+        tracing::error!(error, "this broker cannot upload: {problem}");
+    } else {
+        tracing::info!("this broker can upload again");
+    }
+    options.submit(ControllerRequest::ReportStore { broker, problem }).await;
+}

@@ -1,0 +1,33 @@
+//! The tiered partitions that this broker leads.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_storage::Head;
+
+use crate::cluster::Image;
+use crate::partition::{Partition, Table, TierSettings};
+
+/// A tiered partition, with the leader epoch and the head of one image.
+#[derive(Clone, Debug)]
+pub struct Led {
+    pub partition: Arc<Partition>,
+    pub epoch: LeaderEpoch,
+    pub head: Option<Head>,
+    pub settings: TierSettings,
+}
+
+/// Leaves out a partition whose replica has not got the epoch or the settings of `image` yet.
+pub fn led_partitions(table: &Table, image: &Image) -> Vec<Led> {
+    let led = |at: TopicPartition| {
+        let epoch = image.partition(at).filter(|it| it.leader == table.me())?.leader_epoch;
+        let partition = table.get(at).ok().filter(|it| leads_exactly(it, epoch))?;
+        let settings = partition.settings().tiering?;
+        Some(Led { partition, epoch, head: image.tiering().head(at), settings })
+    };
+    image.tiered_topics().flat_map(|topic| topic.partition_ids()).filter_map(led).collect()
+}
+
+pub(super) fn leads_exactly(partition: &Partition, epoch: LeaderEpoch) -> bool {
+    partition.leads_in(epoch) && !partition.leads_in(epoch.next())
+}

@@ -1,0 +1,181 @@
+//! Creates the heads of the partitions that this broker leads, and raises their log starts by retention. Pure.
+//!
+//! Retention sees the objects, followed by the local records above the remote end, so no byte counts twice. Between rounds only
+//! the oldest object is remembered. All other objects count as one, with the head's newest time. So when all objects expire,
+//! retention needs no store.
+
+use std::collections::BTreeMap;
+
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use thalweg_remote::{Chain, Oldest};
+use thalweg_storage::object::ObjectRef;
+use thalweg_storage::{ActivePolicy, Head, RetentionLimits, RetentionState, SegmentAge, expired};
+
+use super::led::Led;
+use crate::cluster::StartRaise;
+
+/// The state of a partition that this broker leads.
+#[derive(Clone, Debug)]
+pub struct RetentionFacts {
+    pub partition: TopicPartition,
+    pub epoch: LeaderEpoch,
+    pub head: Option<Head>,
+    pub local_start: Offset,
+    pub high_watermark: Offset,
+    pub limits: RetentionLimits,
+    /// The segments above the remote end.
+    pub local: Vec<SegmentAge>,
+}
+
+impl RetentionFacts {
+    /// May block on the disk.
+    pub fn of(led: &Led) -> Self {
+        let reader = led.partition.reader();
+        Self {
+            partition: led.partition.at(),
+            epoch: led.epoch,
+            head: led.head,
+            local_start: reader.local_start(),
+            high_watermark: led.partition.high_watermark(),
+            limits: led.settings.retention,
+            local: led.head.map_or_else(Vec::new, |head| reader.ages_from(head.remote_end)),
+        }
+    }
+}
+
+/// Work for the driver.
+#[derive(Debug, Default)]
+pub struct RetentionRound {
+    /// For the controller.
+    pub raises: Vec<StartRaise>,
+    /// The oldest objects of each chain go to [`LogStarts::list_read`].
+    pub reads: Vec<Chain>,
+}
+
+#[derive(Debug)]
+enum List {
+    Reading,
+    /// It is read again in the next round.
+    Failed,
+    Read {
+        /// All that were read, until a round has seen them.
+        oldest: Vec<ObjectRef>,
+        is_new: bool,
+        /// The part of the head's uploaded bytes that is below the log start.
+        expired_bytes: u64,
+    },
+}
+
+/// The knowledge about the objects of `head`, which holds until the epoch or the log start changes.
+#[derive(Debug)]
+struct Known {
+    epoch: LeaderEpoch,
+    head: Head,
+    list: List,
+}
+
+#[derive(Debug, Default)]
+pub struct LogStarts(BTreeMap<TopicPartition, Known>);
+
+impl LogStarts {
+    /// Forgets the partitions that this broker no longer leads, and the lists whose log start has risen.
+    pub fn observe(&mut self, all: &[Led]) {
+        let mut former = std::mem::take(&mut self.0);
+        for led in all {
+            let at = led.partition.at();
+            let known = former.remove(&at).filter(|known| known.holds(led.epoch, led.head));
+            self.0.extend(known.map(|known| (at, known)));
+        }
+    }
+
+    /// Whether the partition needs a round before the interval of retention is over.
+    pub fn is_urgent(&self, led: &Led) -> bool {
+        let known = self.0.get(&led.partition.at());
+        let is_new = known.is_none_or(|it| matches!(it.list, List::Read { is_new: true, .. }));
+        led.head.is_none_or(|head| head.last.is_some() && is_new)
+    }
+
+    pub fn round(&mut self, all: &[RetentionFacts], now: TimestampMs) -> RetentionRound {
+        let mut round = RetentionRound::default();
+        for facts in all {
+            let RetentionFacts { partition, epoch, .. } = *facts;
+            let raise = |log_start| StartRaise { partition, leader_epoch: epoch, log_start };
+            let Some(head) = facts.head else {
+                round.raises.push(raise(facts.local_start));
+                continue;
+            };
+            let bytes = self.remote_bytes(partition, epoch, &head).unwrap_or(0);
+            let known = self.0.get_mut(&partition).filter(|known| known.holds(epoch, facts.head));
+            let log_start = match known.map(|known| &mut known.list) {
+                Some(List::Read { oldest, is_new, .. }) => {
+                    let log_start = retained_start(facts, &head, oldest, bytes, now);
+                    (*oldest, *is_new) = (Vec::from_iter(oldest.first().copied()), false);
+                    log_start
+                }
+                Some(List::Reading) => retained_start(facts, &head, &[], 0, now),
+                None | Some(List::Failed) => {
+                    if let Some(chain) = Chain::of(partition, &head) {
+                        self.0.insert(partition, Known { epoch, head, list: List::Reading });
+                        round.reads.push(chain);
+                    }
+                    retained_start(facts, &head, &[], 0, now)
+                }
+            };
+            round.raises.extend((log_start > head.log_start).then(|| raise(log_start)));
+        }
+        round
+    }
+
+    /// Takes the oldest objects of a chain; `None` if they could not be read.
+    pub fn list_read(&mut self, chain: &Chain, oldest: Option<Oldest>) {
+        let is_asked = |known: &&mut Known| {
+            (known.head.log_start, known.head.last) == (chain.log_start, Some(chain.last))
+        };
+        let Some(known) = self.0.get_mut(&chain.partition).filter(is_asked) else { return };
+        let uploaded_bytes = known.head.uploaded_bytes;
+        known.list = oldest.map_or(List::Failed, |oldest| List::Read {
+            expired_bytes: uploaded_bytes.saturating_sub(oldest.bytes()),
+            oldest: oldest.objects,
+            is_new: true,
+        });
+    }
+
+    /// The size of the head's objects from the log start on; `None` until their list was read.
+    pub fn remote_bytes(&self, at: TopicPartition, epoch: LeaderEpoch, head: &Head) -> Option<u64> {
+        if head.last.is_none() {
+            return Some(0);
+        }
+        let known = self.0.get(&at).filter(|known| known.holds(epoch, Some(*head)))?;
+        let List::Read { expired_bytes, .. } = known.list else { return None };
+        Some(head.uploaded_bytes.saturating_sub(expired_bytes))
+    }
+}
+
+impl Known {
+    fn holds(&self, epoch: LeaderEpoch, head: Option<Head>) -> bool {
+        self.epoch == epoch && head.is_some_and(|head| head.log_start == self.head.log_start)
+    }
+}
+
+/// The first offset that retention keeps. `oldest` are the first objects, and `bytes` is the size of all. With too few known
+/// objects or bytes, it keeps more than it must.
+fn retained_start(
+    facts: &RetentionFacts,
+    head: &Head,
+    oldest: &[ObjectRef],
+    bytes: u64,
+    now: TimestampMs,
+) -> Offset {
+    let gaps = oldest.iter().take_while(|object| object.is_gap());
+    let log_start = gaps.last().map_or(head.log_start, |gap| gap.name.end);
+    let mut ages: Vec<SegmentAge> = oldest.iter().map(ObjectRef::age).collect();
+    if ages.last().map_or(head.log_start, |age| age.end) < head.remote_end {
+        let bytes = bytes.saturating_sub(ages.iter().map(|age| age.bytes).sum());
+        let (end, newest) = (head.remote_end, head.newest);
+        ages.push(SegmentAge { end, bytes, largest_timestamp: newest, last_append: newest });
+    }
+    ages.extend(&facts.local);
+    let state = RetentionState { log_start, high_watermark: facts.high_watermark, now };
+    let count = expired(&ages, &facts.limits, &state, ActivePolicy::MayExpire).len();
+    ages.iter().take(count).map(|age| age.end).fold(log_start, Offset::max)
+}

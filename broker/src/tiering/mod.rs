@@ -1,0 +1,31 @@
+//! Tiered storage: copies the records of leaders to the store, raises log starts, writes catalogs, and deletes needless objects.
+//!
+//! | planner | runs on | decides |
+//! |---|---|---|
+//! | [`Uploads`] | leaders | which objects are built, stored and committed |
+//! | [`LogStarts`] | leaders | when a head is created, and how far retention raises its log start |
+//! | [`CatalogWriter`] | the controller | when a catalog is begun, stored and confirmed |
+//! | [`sweep()`] | the controller | which objects are deleted |
+//!
+//! The planners read no clock and start no task, so simulated clusters run them, too. `driver/` executes their steps.
+//!
+//! Invariants: local retention deletes only records that the newest catalog lists; an object is deleted only by a sweep, and only
+//! when no catalog will need it again; a cluster that does not know the newest catalog changes nothing in the store.
+
+mod catalogs;
+mod driver;
+mod led;
+mod log_starts;
+mod report;
+mod sweep;
+#[cfg(test)]
+mod tests;
+mod uploads;
+
+pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog};
+pub(crate) use driver::{TieringOptions, retain, sweep_store, upload, write_catalogs};
+pub use led::{Led, led_partitions};
+pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
+pub(crate) use report::{StoreState, TieringReport};
+pub use sweep::{Sweep, sweep};
+pub use uploads::{Backlog, BuildOrder, Job, UploadFacts, UploadOptions, UploadStep, Uploads};

@@ -1,0 +1,51 @@
+//! The latest observations of the drivers, for requests that describe the store.
+
+use std::collections::BTreeMap;
+
+use thalweg_protocol::{TimestampMs, TopicPartition};
+
+use super::sweep::Sweep;
+use super::uploads::Backlog;
+use crate::cluster::{CatalogName, StoreProblem};
+
+/// The result of this broker's last check of the store.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum StoreState {
+    /// The cluster has never had a tiered topic.
+    #[default]
+    Idle,
+    /// The controller has not written the first catalog yet.
+    Starting,
+    Ready,
+    Unusable(StoreProblem),
+}
+
+impl StoreState {
+    pub(crate) const fn problem(self) -> Option<StoreProblem> {
+        if let Self::Unusable(problem) = self { Some(problem) } else { None }
+    }
+
+    /// The word for programs.
+    pub(crate) const fn code(self) -> &'static str {
+        match self {
+            Self::Idle => "idle",
+            Self::Starting => "starting",
+            Self::Ready => "ready",
+            Self::Unusable(problem) => problem.code(),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct TieringReport {
+    pub(crate) state: StoreState,
+    /// The error of the last check, if it has failed.
+    pub(crate) check_error: Option<String>,
+    /// Why the controller cannot store its catalog.
+    pub(crate) catalog_error: Option<String>,
+    pub(crate) newest_catalog: Option<CatalogName>,
+    /// The last sweep of this broker, with the time of its end.
+    pub(crate) sweep: Option<(TimestampMs, Sweep)>,
+    pub(crate) backlogs: BTreeMap<TopicPartition, Backlog>,
+    pub(crate) remote_bytes: BTreeMap<TopicPartition, u64>,
+}

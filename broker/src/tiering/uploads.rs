@@ -1,0 +1,238 @@
+//! Plans the uploads of all partitions that this broker leads. Pure.
+//!
+//! ```text
+//!     records -> built     : an object is full, or its first record has waited for the upload delay
+//!     built   -> stored    : the store has confirmed it; after a failure the same name and bytes are sent again
+//!     stored  -> committed : a check has found the cluster's catalog, and an image shows the new remote end
+//!     any     -> forgotten : the leader epoch is over, or the head has changed in another way
+//! ```
+//!
+//! Never deletes an object: a commit that seems to have failed may still take effect. The sweep removes forgotten objects.
+
+mod arrivals;
+mod building;
+mod partition;
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::time::Duration;
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::TopicPartition;
+use thalweg_remote::Chain;
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList};
+
+pub use self::building::{BuildOrder, UploadFacts};
+pub use self::partition::Backlog;
+use self::partition::{PartitionUploads, Wish};
+use crate::base::Monotonic;
+use crate::cluster::{Extension, Ownership};
+use crate::config::BrokerConfig;
+
+/// Each build takes a core.
+const BUILDS_MAX: usize = 2;
+
+/// Leaves the other half of the store's requests to readers.
+const JOBS_MAX: usize = 32;
+
+/// The time until the next check while the first catalog is about to be written.
+const FIRST_CATALOG_WAIT: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug)]
+pub struct UploadOptions {
+    /// How long a record waits for its object to fill.
+    pub delay: Duration,
+    /// The time between checks of the store, each of which is followed by a commit.
+    pub interval: Duration,
+    /// For the objects that are not stored yet. One object may exceed it.
+    pub memory_bytes_max: usize,
+    pub limits: ObjectLimits,
+}
+
+impl UploadOptions {
+    pub fn of(config: &BrokerConfig) -> Self {
+        let (usual, memory_bytes_max) = (ObjectLimits::default(), config.tiering.half_of_memory());
+        Self {
+            delay: config.tiering.upload_delay_ms.duration(),
+            interval: config.tiering.interval_ms.duration(),
+            memory_bytes_max,
+            limits: ObjectLimits {
+                // One object is built while another object is sent.
+                bytes_max: usual.bytes_max.min(memory_bytes_max / 2),
+                indexes_keys: config.storage.key_index_bytes_per_second.bytes() > 0,
+                ..usual
+            },
+        }
+    }
+}
+
+/// Names a step in its result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Job {
+    pub partition: TopicPartition,
+    number: u64,
+}
+
+/// Work for the driver. Each step names the method that must get its result.
+#[derive(Debug)]
+pub enum UploadStep {
+    /// Read the list with which the next object continues: [`Uploads::list_read`].
+    ReadList(Job, Chain),
+    /// [Build](BuildOrder::build) an object: [`Uploads::built`].
+    Build(Job, BuildOrder),
+    /// Store an object: [`Uploads::stored`].
+    Upload(Job, BuiltObject),
+    /// Find the newest catalog in the store: [`Uploads::checked`].
+    Check,
+    /// Send these to the controller. Only an image shows the outcome.
+    Commit(Vec<Extension>),
+}
+
+/// A step that is under way.
+#[derive(Clone, Copy, Debug)]
+struct Running {
+    bytes: usize,
+    is_build: bool,
+}
+
+#[derive(Debug)]
+pub struct Uploads {
+    options: UploadOptions,
+    partitions: BTreeMap<TopicPartition, PartitionUploads>,
+    /// Includes the jobs of forgotten objects, which still hold their memory.
+    running: BTreeMap<Job, Running>,
+    last_job: u64,
+    /// The partition that has got the last build.
+    turn: Option<TopicPartition>,
+    /// Whether the last check has found the cluster's catalog.
+    is_owner: bool,
+    /// `None` while a check is under way.
+    next_check: Option<Monotonic>,
+    is_commit_due: bool,
+}
+
+impl Uploads {
+    pub const fn new(options: UploadOptions) -> Self {
+        Self {
+            options,
+            partitions: BTreeMap::new(),
+            running: BTreeMap::new(),
+            last_job: 0,
+            turn: None,
+            is_owner: false,
+            next_check: Some(Monotonic::ZERO),
+            is_commit_due: false,
+        }
+    }
+
+    /// Takes the state of all partitions that this broker leads and that have a head. Forgets all other partitions.
+    pub fn observe(&mut self, all: Vec<UploadFacts>, now: Monotonic) {
+        let mut former = std::mem::take(&mut self.partitions);
+        for facts in all {
+            let known = former.remove(&facts.partition).filter(|it| it.epoch() == facts.epoch);
+            let mut partition = known.unwrap_or_else(|| PartitionUploads::new(facts));
+            partition.observe(facts, now);
+            self.partitions.insert(facts.partition, partition);
+        }
+    }
+
+    /// The steps that are due. Call it after each observation and each result.
+    pub fn next(&mut self, now: Monotonic, random: &mut dyn FnMut() -> u64) -> Vec<UploadStep> {
+        let mut steps = Vec::new();
+        if self.next_check.take_if(|due| *due <= now).is_some() {
+            steps.push(UploadStep::Check);
+        }
+        if std::mem::take(&mut self.is_commit_due) {
+            let stored = self.partitions.values_mut().filter_map(PartitionUploads::extension);
+            let extensions: Vec<_> = stored.collect();
+            steps.extend((!extensions.is_empty()).then_some(UploadStep::Commit(extensions)));
+        }
+        if self.is_owner {
+            self.start_jobs(now, random, &mut steps);
+        }
+        steps
+    }
+
+    /// Lets the partitions take turns, beginning after the partition that has got the last build.
+    fn start_jobs(
+        &mut self,
+        now: Monotonic,
+        random: &mut dyn FnMut() -> u64,
+        steps: &mut Vec<UploadStep>,
+    ) {
+        let after = self.turn.map_or(Bound::Unbounded, Bound::Excluded);
+        let later = self.partitions.range((after, Bound::Unbounded)).map(|(at, _)| *at);
+        let earlier = self.partitions.keys().copied().take_while(|at| Some(*at) <= self.turn);
+        let order: Vec<_> = later.chain(earlier).collect();
+        let waiting: usize = self.partitions.values().map(PartitionUploads::waiting_bytes).sum();
+        let mut used = waiting + self.running.values().map(|it| it.bytes).sum::<usize>();
+        let builds = self.running.values().filter(|it| it.is_build).count();
+        let mut builds_left = BUILDS_MAX.saturating_sub(builds);
+        for at in order {
+            let Some(partition) = self.partitions.get_mut(&at) else { continue };
+            while self.running.len() < JOBS_MAX
+                && let Some(wish) = partition.wish(&self.options, now)
+            {
+                let (bytes, is_build) = (wish.bytes(), matches!(wish, Wish::Build { .. }));
+                if is_build {
+                    if builds_left == 0 || used > 0 && used + bytes > self.options.memory_bytes_max
+                    {
+                        // Small objects of later partitions must not overtake a large object forever.
+                        builds_left = 0;
+                        break;
+                    }
+                    (builds_left, used, self.turn) = (builds_left - 1, used + bytes, Some(at));
+                }
+                self.last_job += 1;
+                let job = Job { partition: at, number: self.last_job };
+                self.running.insert(job, Running { bytes, is_build });
+                steps.push(partition.start(wish, job, self.options.limits, random));
+            }
+        }
+    }
+
+    pub fn list_read(&mut self, job: Job, list: Result<ObjectList, String>, now: Monotonic) {
+        if let Some(partition) = self.finish(job) {
+            partition.list_read(job, list, now);
+        }
+    }
+
+    pub fn built(&mut self, job: Job, built: Result<BuiltObject, String>, now: Monotonic) {
+        if let Some(partition) = self.finish(job) {
+            partition.built(job, built, now);
+        }
+    }
+
+    pub fn stored(&mut self, job: Job, stored: Result<(), String>, now: Monotonic) {
+        if let Some(partition) = self.finish(job) {
+            partition.stored(job, stored, now);
+        }
+    }
+
+    fn finish(&mut self, job: Job) -> Option<&mut PartitionUploads> {
+        self.running.remove(&job);
+        self.partitions.get_mut(&job.partition)
+    }
+
+    /// Takes the result of a check; `None` if the store has not answered.
+    pub fn checked(&mut self, mut ownership: Option<Ownership>, now: Monotonic) {
+        if planted(Defect::SkipStoreCheck) {
+            ownership = Some(Ownership::Owner);
+        }
+        let interval = self.options.interval;
+        let is_new = ownership == Some(Ownership::Unused);
+        self.next_check =
+            Some(now.plus(if is_new { interval.min(FIRST_CATALOG_WAIT) } else { interval }));
+        let Some(ownership) = ownership else { return };
+        self.is_owner = ownership == Ownership::Owner;
+        self.is_commit_due = self.is_owner;
+        if ownership == Ownership::Missing {
+            // The objects since the last check may have gone to a folder that was not mounted.
+            self.partitions.values_mut().for_each(PartitionUploads::forget_objects);
+        }
+    }
+
+    pub fn backlogs(&self, now: Monotonic) -> BTreeMap<TopicPartition, Backlog> {
+        self.partitions.iter().map(|(at, partition)| (*at, partition.backlog(now))).collect()
+    }
+}

@@ -1,0 +1,105 @@
+//! The two accesses of uploads to a log: observing it, and building an object. Both may block on the disk.
+
+use std::ops::Range;
+
+use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRequest};
+use thalweg_storage::{Head, ReadError};
+
+use crate::partition::Partition;
+use crate::tiering::led::{Led, leads_exactly};
+
+/// The state of a partition that this broker leads.
+#[derive(Clone, Copy, Debug)]
+pub struct UploadFacts {
+    pub partition: TopicPartition,
+    pub epoch: LeaderEpoch,
+    pub head: Head,
+    /// False if the topic has stopped its uploads.
+    pub is_enabled: bool,
+    pub local_start: Offset,
+    pub uploadable_end: Offset,
+    pub high_watermark: Offset,
+    /// The size of the records from the remote end to the uploadable end.
+    pub uploadable_bytes: u64,
+    /// The size of all records from the remote end on.
+    pub backlog_bytes: u64,
+}
+
+impl UploadFacts {
+    /// `None` until the partition has a head.
+    pub fn of(led: &Led) -> Option<Self> {
+        let (head, reader) = (led.head?, led.partition.reader());
+        let uploadable_end = led.partition.uploadable_end();
+        let backlog_bytes = reader.bytes_from(head.remote_end);
+        let later_bytes = reader.bytes_from(uploadable_end);
+        Some(Self {
+            partition: led.partition.at(),
+            epoch: led.epoch,
+            head,
+            is_enabled: led.settings.uploads,
+            local_start: reader.local_start(),
+            uploadable_end,
+            high_watermark: led.partition.high_watermark(),
+            uploadable_bytes: backlog_bytes.saturating_sub(later_bytes),
+            backlog_bytes,
+        })
+    }
+}
+
+/// The order for one object, which begins with `offsets` and may end earlier.
+#[derive(Clone, Debug)]
+pub struct BuildOrder {
+    /// The epoch in which the offsets were uploadable.
+    pub leader_epoch: LeaderEpoch,
+    pub offsets: Range<Offset>,
+    /// The leader epoch and the random number for its name.
+    pub name: (LeaderEpoch, u64),
+    pub earlier: ObjectList,
+    pub log_start: Offset,
+    pub limits: ObjectLimits,
+}
+
+impl BuildOrder {
+    /// Builds the object. Offsets that no replica can read become a lost range. An error says why the partition has to wait.
+    pub fn build(&self, partition: &Partition) -> Result<BuiltObject, String> {
+        let built = self.read(partition);
+        // Only a follower truncates. So if the epoch still holds, all records are from one history.
+        if leads_exactly(partition, self.leader_epoch) {
+            built
+        } else {
+            Err(format!("leader epoch {} is over", self.leader_epoch))
+        }
+    }
+
+    fn read(&self, partition: &Partition) -> Result<BuiltObject, String> {
+        let (reader, Range { start, end }) = (partition.reader(), self.offsets.clone());
+        let request = |end| ObjectRequest {
+            topic_name: partition.topic().as_str(),
+            offsets: start..end,
+            epoch: self.name.0,
+            random: self.name.1,
+            earlier: &self.earlier,
+            log_start: self.log_start,
+            limits: self.limits,
+        };
+        let local_start = reader.local_start();
+        if start < local_start {
+            return Ok(reader.build_lost_object(&request(local_start)));
+        }
+        let awaits_repair =
+            || format!("damaged records from offset {start} on wait for their repair");
+        match reader.build_object(&request(end)) {
+            Ok(Some(built)) if built.has_doubts && partition.may_repair_damage() => {
+                Err(awaits_repair())
+            }
+            Ok(Some(built)) => Ok(built),
+            Ok(None) => Err(format!("the batch at offset {start} is not committed yet")),
+            Err(error) if partition.may_repair(&error) => Err(awaits_repair()),
+            Err(ReadError::Corrupt { next_good, .. }) if next_good > start => {
+                Ok(reader.build_lost_object(&request(next_good.min(end))))
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}

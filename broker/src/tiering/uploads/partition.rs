@@ -1,0 +1,273 @@
+//! The uploads of one partition in one leader epoch.
+//!
+//! Invariant: the objects are consecutive from the remote end on, and the list of each continues the head's last object.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_remote::Chain;
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef};
+
+use super::arrivals::Arrivals;
+use super::building::{BuildOrder, UploadFacts};
+use super::{Job, UploadOptions, UploadStep};
+use crate::base::{Monotonic, Pauses};
+use crate::cluster::Extension;
+
+/// Objects that are built, and not stored yet.
+const UNSTORED_MAX: usize = 4;
+
+/// Objects that wait for their commit. At the limit, uploads wait for the controller.
+const UNCOMMITTED_MAX: usize = 1_024;
+
+/// The requests to the store have had their own retries, with jitter.
+const PAUSES: Pauses = Pauses::from_millis(100, 10_000);
+
+/// The records of a partition that are not in the store yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Backlog {
+    pub bytes: u64,
+    /// How long the oldest record has waited at this leader.
+    pub age: Duration,
+    /// Why the last step has failed.
+    pub problem: Option<String>,
+}
+
+#[derive(Debug)]
+struct Upload {
+    object: ObjectRef,
+    /// `None` once the store has confirmed it.
+    content: Option<BuiltObject>,
+    job: Option<Job>,
+}
+
+/// The next step that a partition could take.
+#[derive(Debug)]
+pub(super) enum Wish {
+    ReadList(Chain),
+    Build { bytes: usize, earlier: ObjectList },
+    Upload { place: usize, content: Box<BuiltObject> },
+}
+
+impl Wish {
+    /// The memory that the step holds.
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Self::ReadList(_) => 0,
+            Self::Build { bytes, .. } => *bytes,
+            Self::Upload { content, .. } => content.bytes.len(),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct PartitionUploads {
+    facts: UploadFacts,
+    uploads: VecDeque<Upload>,
+    /// The list for the next object, once it is known.
+    earlier: Option<ObjectList>,
+    /// The job that reads that list, or builds the next object.
+    preparing: Option<Job>,
+    arrivals: Arrivals,
+    failures: u32,
+    paused_until: Monotonic,
+    problem: Option<String>,
+}
+
+impl PartitionUploads {
+    pub(super) fn new(facts: UploadFacts) -> Self {
+        Self {
+            facts,
+            uploads: VecDeque::new(),
+            earlier: None,
+            preparing: None,
+            arrivals: Arrivals::default(),
+            failures: 0,
+            paused_until: Monotonic::ZERO,
+            problem: None,
+        }
+    }
+
+    pub(super) const fn epoch(&self) -> LeaderEpoch {
+        self.facts.epoch
+    }
+
+    pub(super) fn observe(&mut self, facts: UploadFacts, now: Monotonic) {
+        let (old, new) = (std::mem::replace(&mut self.facts, facts).head, facts.head);
+        self.arrivals.note(new.remote_end, facts.high_watermark, now);
+        if (old.remote_end, old.last) == (new.remote_end, new.last) {
+            return;
+        }
+        // Compare the whole name: a late commit may have added a forgotten object with the same offsets.
+        match self.uploads.iter().position(|upload| Some(upload.object) == new.last) {
+            Some(place) => drop(self.uploads.drain(..=place)),
+            None => self.forget_objects(),
+        }
+    }
+
+    /// Begins again at the remote end.
+    pub(super) fn forget_objects(&mut self) {
+        self.uploads.clear();
+        (self.earlier, self.preparing) = (None, None);
+    }
+
+    /// The offset at which the next object begins.
+    fn next_offset(&self) -> Offset {
+        self.uploads.back().map_or(self.facts.head.remote_end, |upload| upload.object.name.end)
+    }
+
+    /// The memory of the objects that no job holds.
+    pub(super) fn waiting_bytes(&self) -> usize {
+        let waiting = self.uploads.iter().filter(|upload| upload.job.is_none());
+        waiting.filter_map(|upload| upload.content.as_ref()).map(|it| it.bytes.len()).sum()
+    }
+
+    pub(super) fn wish(&self, options: &UploadOptions, now: Monotonic) -> Option<Wish> {
+        if now < self.paused_until {
+            return None;
+        }
+        let mut waiting = self.uploads.iter().enumerate().filter(|(_, it)| it.job.is_none());
+        if let Some((place, content)) = waiting.find_map(|(at, it)| Some((at, it.content.clone()?)))
+        {
+            return Some(Wish::Upload { place, content: Box::new(content) });
+        }
+        let unstored = self.uploads.iter().filter(|upload| upload.content.is_some()).count();
+        if self.preparing.is_some()
+            || unstored >= UNSTORED_MAX
+            || self.uploads.len() >= UNCOMMITTED_MAX
+        {
+            return None;
+        }
+        let bytes = self.due_bytes(options, now)?;
+        Some(match (&self.earlier, Chain::of(self.facts.partition, &self.facts.head)) {
+            (None, Some(chain)) => Wish::ReadList(chain),
+            (earlier, _) => Wish::Build { bytes, earlier: earlier.clone().unwrap_or_default() },
+        })
+    }
+
+    /// The expected size of the next object, if it is due.
+    fn due_bytes(&self, options: &UploadOptions, now: Monotonic) -> Option<usize> {
+        let (facts, next) = (&self.facts, self.next_offset());
+        if next < facts.local_start {
+            // Even without uploads: readers cannot pass the gap until it is a lost range.
+            return Some(0);
+        }
+        let built: u64 = self.uploads.iter().map(|upload| upload.object.batch_bytes).sum();
+        let pending =
+            usize::try_from(facts.uploadable_bytes.saturating_sub(built)).unwrap_or(usize::MAX);
+        let has_waited =
+            self.arrivals.time_of(next).is_none_or(|it| now.since(it) >= options.delay);
+        let is_due = pending >= options.limits.bytes_max || has_waited;
+        (facts.is_enabled && next < facts.uploadable_end && is_due)
+            .then(|| pending.min(options.limits.bytes_max))
+    }
+
+    pub(super) fn start(
+        &mut self,
+        wish: Wish,
+        job: Job,
+        limits: ObjectLimits,
+        random: &mut dyn FnMut() -> u64,
+    ) -> UploadStep {
+        match wish {
+            Wish::Upload { place, content } => {
+                self.uploads[place].job = Some(job);
+                UploadStep::Upload(job, *content)
+            }
+            Wish::ReadList(chain) => {
+                self.preparing = Some(job);
+                UploadStep::ReadList(job, chain)
+            }
+            Wish::Build { earlier, .. } => {
+                self.preparing = Some(job);
+                let UploadFacts { epoch: leader_epoch, head, uploadable_end, .. } = self.facts;
+                let mut name = (leader_epoch, random());
+                if planted(Defect::ReuseObjectNames) {
+                    name = (LeaderEpoch::FIRST, 0);
+                }
+                let (offsets, log_start) = (self.next_offset()..uploadable_end, head.log_start);
+                UploadStep::Build(
+                    job,
+                    BuildOrder { leader_epoch, offsets, name, earlier, log_start, limits },
+                )
+            }
+        }
+    }
+
+    pub(super) fn list_read(&mut self, job: Job, list: Result<ObjectList, String>, now: Monotonic) {
+        if self.preparing.take_if(|own| *own == job).is_some() {
+            self.earlier = self.unless_failed(list, now);
+        }
+    }
+
+    pub(super) fn built(&mut self, job: Job, built: Result<BuiltObject, String>, now: Monotonic) {
+        if self.preparing.take_if(|own| *own == job).is_some()
+            && let Some(built) = self.unless_failed(built, now)
+        {
+            assert_eq!(built.object.name.first, self.next_offset(), "objects are consecutive");
+            self.earlier = Some(built.list.clone());
+            self.uploads.push_back(Upload {
+                object: built.object,
+                content: Some(built),
+                job: None,
+            });
+        }
+    }
+
+    pub(super) fn stored(&mut self, job: Job, stored: Result<(), String>, now: Monotonic) {
+        let Some(upload) = self.uploads.iter_mut().find(|it| it.job == Some(job)) else { return };
+        upload.job = None;
+        if stored.is_ok() {
+            upload.content = None;
+            (self.failures, self.problem) = (0, None);
+        }
+        self.unless_failed(stored, now);
+    }
+
+    fn unless_failed<T>(&mut self, result: Result<T, String>, now: Monotonic) -> Option<T> {
+        let fail = |problem| {
+            self.paused_until = now.plus(PAUSES.after(self.failures));
+            (self.failures, self.problem) = (self.failures.saturating_add(1), Some(problem));
+        };
+        result.map_err(fail).ok()
+    }
+
+    /// The request for the objects that are stored without a gap.
+    pub(super) fn extension(&mut self) -> Option<Extension> {
+        let mut count = self.uploads.iter().take_while(|upload| upload.content.is_none()).count();
+        if planted(Defect::CommitUnstored) {
+            count = self.uploads.len();
+        }
+        let partition = self.facts.partition;
+        if planted(Defect::DiscardOnTimeout) {
+            for Upload { object, content, .. } in self.uploads.iter_mut().take(count) {
+                let (object, bytes, list) = (*object, Bytes::new(), ObjectList::default());
+                *content = Some(BuiltObject { partition, object, bytes, list, has_doubts: false });
+            }
+        }
+        let objects = || self.uploads.iter().take(count).map(|upload| upload.object);
+        Some(Extension {
+            partition,
+            leader_epoch: self.facts.epoch,
+            first: self.facts.head.remote_end,
+            last: objects().next_back()?,
+            newest: objects().map(|object| object.newest()).max()?,
+            bytes: objects().map(|object| object.batch_bytes).sum(),
+        })
+    }
+
+    pub(super) fn backlog(&self, now: Monotonic) -> Backlog {
+        if !self.facts.is_enabled {
+            return Backlog::default();
+        }
+        let since = self.arrivals.time_of(self.facts.head.remote_end);
+        Backlog {
+            bytes: self.facts.backlog_bytes,
+            age: since.map_or(Duration::ZERO, |since| now.since(since)),
+            problem: self.problem.clone(),
+        }
+    }
+}

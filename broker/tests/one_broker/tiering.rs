@@ -1,0 +1,82 @@
+//! Tiered topics with a folder as the store.
+
+use std::path::Path;
+
+use thalweg_broker::base::Millis;
+use thalweg_broker::config::Text;
+use thalweg_client::{AttachRemote, Client, Compression, PartitionTiers};
+use thalweg_harness::until_async;
+
+use crate::support::{Fixture, create, numbered, publish};
+
+fn start(store: &Path) -> Fixture {
+    Fixture::start_with(|config| {
+        config.tiering.url = Some(Text(format!("file://{}", store.display())));
+        config.tiering.interval_ms = Millis::new(100);
+        config.tiering.upload_delay_ms = Millis::new(100);
+        config.tiering.sweep_delay_ms = Millis::new(100);
+        config.storage.retention_check_interval_ms = Millis::new(100);
+    })
+}
+
+async fn tiers(client: &Client) -> Option<PartitionTiers> {
+    client.admin().describe_tiers("old").await.ok()?.pop()
+}
+
+/// Creates the tiered topic `old`, and waits until a catalog has its 100 records.
+async fn fill(client: &Client) {
+    let settings = [
+        ("remote.storage.enable", "true"),
+        ("local.retention.bytes", "1"),
+        ("segment.bytes", "16384"),
+        ("max.message.bytes", "8192"),
+    ];
+    create(client, "old", 1, &settings).await;
+    let producer =
+        client.producer().compression(Compression::None).batch_bytes(2_000).build().await.unwrap();
+    publish(&producer, "old", 0, &numbered(&"x".repeat(500), 100)).await;
+    let saved = async || {
+        tiers(client).await.and_then(|it| it.saved_end).is_some_and(|end| end.get() == 100)
+    };
+    until_async("the records are saved", saved).await;
+}
+
+fn count_objects(folder: &Path) -> usize {
+    let paths = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    let paths = paths.filter(|path| !path.ends_with(thalweg_storage::object::CATALOG_FOLDER));
+    paths.map(|path| if path.is_dir() { count_objects(&path) } else { 1 }).sum()
+}
+
+#[tokio::test]
+async fn records_move_to_the_store_and_are_swept() {
+    let store = tempfile::tempdir().unwrap();
+    let fixture = start(store.path());
+    let client = fixture.client();
+    fill(&client).await;
+    let is_trimmed = async || tiers(&client).await.is_some_and(|it| it.local_start.get() > 0);
+    until_async("segments leave the disk", is_trimmed).await;
+    assert_eq!(tiers(&client).await.unwrap().log_start.get(), 0);
+    assert!(client.admin().remote_status().await.unwrap().catalog.is_some());
+    assert!(count_objects(store.path()) > 0);
+    assert_eq!(client.admin().delete_records("old", 0, 100).await.unwrap().get(), 100);
+    until_async("the objects are swept", async || count_objects(store.path()) == 0).await;
+}
+
+#[tokio::test]
+async fn new_cluster_takes_the_store_over() {
+    let store = tempfile::tempdir().unwrap();
+    let former = start(store.path());
+    fill(&former.client()).await;
+    drop(former);
+    let fixture = start(store.path());
+    let (client, how) = (fixture.client(), || AttachRemote::new().take_over(true));
+    assert_eq!(client.admin().validate_attach(how()).await.unwrap().created_topics.len(), 1);
+    assert!(tiers(&client).await.is_none(), "a dry run changes nothing");
+    assert!(client.admin().attach_remote(how()).await.unwrap().is_adopted);
+    publish(&client.producer().build().await.unwrap(), "old", 0, &numbered("new", 1)).await;
+    let saved = async || {
+        tiers(&client).await.and_then(|it| it.saved_end).is_some_and(|end| end.get() == 101)
+    };
+    until_async("the offsets continue", saved).await;
+    assert_eq!(tiers(&client).await.unwrap().log_start.get(), 0);
+}
