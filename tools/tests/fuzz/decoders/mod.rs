@@ -6,9 +6,9 @@ mod filter;
 mod folders;
 mod kafka;
 mod metadata;
+mod object;
 mod sasl;
 mod shard;
-mod object;
 mod storage;
 mod wire;
 
