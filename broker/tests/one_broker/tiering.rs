@@ -4,8 +4,9 @@ use std::path::Path;
 
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::Text;
-use thalweg_client::{AttachRemote, Client, Compression, PartitionTiers};
+use thalweg_client::{AlterTopic, AttachRemote, Client, Compression, PartitionTiers};
 use thalweg_harness::until_async;
+use thalweg_protocol::Offset;
 
 use crate::support::{Fixture, create, numbered, publish};
 
@@ -57,6 +58,8 @@ async fn records_move_to_the_store_and_are_swept() {
     until_async("segments leave the disk", is_trimmed).await;
     assert_eq!(tiers(&client).await.unwrap().log_start.get(), 0);
     assert!(client.admin().remote_status().await.unwrap().catalog.is_some());
+    let verified = client.admin().verify_remote("old", 0, Offset::ZERO, true).await.unwrap();
+    assert!(verified.objects > 0 && verified.damaged.is_empty(), "{verified:?}");
     assert!(count_objects(store.path()) > 0);
     assert_eq!(client.admin().delete_records("old", 0, 100).await.unwrap().get(), 100);
     until_async("the objects are swept", async || count_objects(store.path()) == 0).await;
@@ -79,4 +82,29 @@ async fn new_cluster_takes_the_store_over() {
     };
     until_async("the offsets continue", saved).await;
     assert_eq!(tiers(&client).await.unwrap().log_start.get(), 0);
+}
+
+#[tokio::test]
+async fn retention_raises_the_log_start_in_the_store() {
+    let store = tempfile::tempdir().unwrap();
+    let fixture = start(store.path());
+    let client = fixture.client();
+    fill(&client).await;
+    client.admin().alter_topic(AlterTopic::new("old").set("retention.ms", "1")).await.unwrap();
+    let is_empty = async || tiers(&client).await.is_some_and(|it| it.log_start.get() == 100);
+    until_async("the records expire", is_empty).await;
+    until_async("the objects are swept", async || count_objects(store.path()) == 0).await;
+}
+
+#[tokio::test]
+async fn switching_off_needs_consent_and_empties_the_store() {
+    let store = tempfile::tempdir().unwrap();
+    let fixture = start(store.path());
+    let client = fixture.client();
+    fill(&client).await;
+    let off = || AlterTopic::new("old").set("remote.storage.enable", "false");
+    let refusal = client.admin().alter_topic(off()).await.unwrap_err().to_string();
+    assert!(refusal.contains("remote.log.delete.on.disable"), "{refusal}");
+    client.admin().alter_topic(off().set("remote.log.delete.on.disable", "true")).await.unwrap();
+    until_async("the objects are swept", async || count_objects(store.path()) == 0).await;
 }

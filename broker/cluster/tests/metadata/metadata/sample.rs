@@ -334,7 +334,7 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
             StoreClaimChanged { claim: StoreClaim { take_over: Some(7), ..StoreClaim::default() } }
                 .into(),
             CatalogBegun {
-                catalog: KnownCatalog { name, time: thalweg_protocol::TimestampMs::new(5) },
+                catalog: KnownCatalog { name, time: TimestampMs::new(5) },
             }
             .into(),
             CatalogWritten { name }.into(),
