@@ -37,7 +37,7 @@ fn object(first: i64, end: i64, epoch: i32) -> ObjectRef {
 fn planner() -> Uploads {
     let mut uploads = Uploads::new(UploadOptions {
         delay: Duration::ZERO,
-        interval: Duration::from_secs(60),
+        interval: Duration::from_secs(30),
         memory_bytes_max: 1 << 20,
         limits: ObjectLimits::default(),
     });
@@ -94,7 +94,7 @@ fn sweep_spares_objects_that_may_be_committed_later() {
 #[test]
 fn sweep_gets_no_catalog_before_it_is_written() {
     let image = Image::default();
-    let mut writer = CatalogWriter::new(image.controller(), Duration::from_secs(60));
+    let mut writer = CatalogWriter::new(image.controller(), Duration::from_secs(30));
     writer.checked(None);
     let step = writer.next(&image, NOW, (TimestampMs::new(5), 9));
     assert!(matches!(step, Some(CatalogStep::Submit(_))), "{step:?}");

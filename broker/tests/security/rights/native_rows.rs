@@ -84,7 +84,7 @@ fn records() -> Vec<Row> {
 
 fn remote() -> Vec<Row> {
     vec![
-        native(&[(Describe, Topic)], |_| n::DescribeTiersRequest { names: None })
+        native(&[(Describe, Topic)], |it| n::DescribeTiersRequest { names: Some(vec![it.topic]) })
             .refusal(Refusal::Omission),
         native(&[(Describe, Cluster)], |_| n::DescribeRemoteRequest {}),
         native(&[(Alter, Cluster)], |it| n::VerifyRemoteRequest {
