@@ -333,10 +333,7 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
             HeadsChanged { heads: Vec::new() }.into(),
             StoreClaimChanged { claim: StoreClaim { take_over: Some(7), ..StoreClaim::default() } }
                 .into(),
-            CatalogBegun {
-                catalog: KnownCatalog { name, time: TimestampMs::new(5) },
-            }
-            .into(),
+            CatalogBegun { catalog: KnownCatalog { name, time: TimestampMs::new(5) } }.into(),
             CatalogWritten { name }.into(),
             StoreProblemChanged { broker: BROKER, problem: Some(StoreProblem::Failing) }.into(),
         ],
