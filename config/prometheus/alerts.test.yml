@@ -1565,6 +1565,172 @@ tests:
               summary: 'Records are damaged on every replica.'
               description: 'Replicas on one have marked the ranges as lost.'
 
+  - name: ThalwegUploadsBehind is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_backlog_seconds{job="thalweg",instance="one"}'
+        values: '0+60x40'
+      - series: 'thalweg_tiering_upload_delay_seconds{job="thalweg",instance="one"}'
+        values: '1800x40'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegUploadsBehind
+        exp_alerts: []
+
+  - name: ThalwegUploadsBehind rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_backlog_seconds{job="thalweg",instance="one"}'
+        values: '0+60x40'
+      - series: 'thalweg_tiering_upload_delay_seconds{job="thalweg",instance="one"}'
+        values: '300x40'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegUploadsBehind
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Records wait too long for their upload at one.'
+              description: 'The disks keep them, and fill. `thalweg remote status` says why.'
+
+  - name: ThalwegStoreUnusable is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_store_unusable{job="thalweg",instance="one"}'
+        values: '1x40'
+      - series: 'thalweg_tiering_unknown_catalog{job="thalweg",instance="one"}'
+        values: '1x40'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegStoreUnusable
+        exp_alerts: []
+
+  - name: ThalwegStoreUnusable rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_store_unusable{job="thalweg",instance="one"}'
+        values: '1x40'
+      - series: 'thalweg_tiering_unknown_catalog{job="thalweg",instance="one"}'
+        values: '0x40'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegStoreUnusable
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one cannot use the store of tiered topics.'
+              description: 'Older records may be unreadable, and the disks fill. `thalweg remote status` says why.'
+
+  - name: ThalwegUnknownCatalog is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_unknown_catalog{job="thalweg",instance="one"}'
+        values: '0x21 1x2 0x20'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegUnknownCatalog
+        exp_alerts: []
+
+  - name: ThalwegUnknownCatalog rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_unknown_catalog{job="thalweg",instance="one"}'
+        values: '0x10 1x30'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegUnknownCatalog
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one finds an unknown catalog in the store.'
+              description: 'Another cluster uses the prefix, or metadata was lost. Nothing is uploaded.'
+
+  - name: ThalwegCatalogsFail is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_catalog_failures_total{job="thalweg",instance="one"}'
+        values: '0x20 3x20'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegCatalogsFail
+        exp_alerts: []
+
+  - name: ThalwegCatalogsFail rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_catalog_failures_total{job="thalweg",instance="one"}'
+        values: '0+2x40'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegCatalogsFail
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one cannot write catalogs to the store.'
+              description: 'The disks keep all records that the last catalog lacks. `thalweg remote status` says why.'
+
+  - name: ThalwegObjectsDamaged is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_missing_objects{job="thalweg",instance="one"}'
+        values: '0x40'
+      - series: 'thalweg_store_damaged_reads_total{job="thalweg",instance="one"}'
+        values: '2x40'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegObjectsDamaged
+        exp_alerts: []
+
+  - name: ThalwegObjectsDamaged rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_missing_objects{job="thalweg",instance="one"}'
+        values: '0x40'
+      - series: 'thalweg_store_damaged_reads_total{job="thalweg",instance="one"}'
+        values: '0x20 1x20'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegObjectsDamaged
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one finds damaged or missing objects in the store.'
+              description: '`thalweg remote verify --records` names them. Look for an expiry rule of the bucket.'
+
+  - name: ThalwegObjectsDamaged rings after a sweep
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_missing_objects{job="thalweg",instance="one"}'
+        values: '0x20 3x20'
+      - series: 'thalweg_store_damaged_reads_total{job="thalweg",instance="one"}'
+        values: '0x40'
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: ThalwegObjectsDamaged
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one finds damaged or missing objects in the store.'
+              description: '`thalweg remote verify --records` names them. Look for an expiry rule of the bucket.'
+
   - name: ThalwegCertificateExpires is silent
     interval: 1m
     input_series:

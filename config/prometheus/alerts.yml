@@ -408,6 +408,49 @@ groups:
           summary: 'Broker {{ $labels.instance }} does not show the lag of all groups.'
           description: '{{ $value }} groups and partitions of groups have no series, and no alert.'
 
+      - alert: ThalwegUploadsBehind
+        expr: 'thalweg_tiering_backlog_seconds > thalweg_tiering_upload_delay_seconds + 900'
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Records wait too long for their upload at {{ $labels.instance }}.'
+          description: 'The disks keep them, and fill. `thalweg remote status` says why.'
+
+      - alert: ThalwegStoreUnusable
+        expr: 'thalweg_tiering_store_unusable > thalweg_tiering_unknown_catalog'
+        for: 10m
+        labels:
+          severity: page
+        annotations:
+          summary: 'Broker {{ $labels.instance }} cannot use the store of tiered topics.'
+          description: 'Older records may be unreadable, and the disks fill. `thalweg remote status` says why.'
+
+      - alert: ThalwegUnknownCatalog
+        expr: 'thalweg_tiering_unknown_catalog > 0'
+        for: 5m
+        labels:
+          severity: page
+        annotations:
+          summary: 'Broker {{ $labels.instance }} finds an unknown catalog in the store.'
+          description: 'Another cluster uses the prefix, or metadata was lost. Nothing is uploaded.'
+
+      - alert: ThalwegCatalogsFail
+        expr: 'increase(thalweg_tiering_catalog_failures_total[5m]) > 0'
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Broker {{ $labels.instance }} cannot write catalogs to the store.'
+          description: 'The disks keep all records that the last catalog lacks. `thalweg remote status` says why.'
+
+      - alert: ThalwegObjectsDamaged
+        expr: 'thalweg_tiering_missing_objects > 0 or increase(thalweg_store_damaged_reads_total[15m]) > 0'
+        labels:
+          severity: page
+        annotations:
+          summary: 'Broker {{ $labels.instance }} finds damaged or missing objects in the store.'
+          description: '`thalweg remote verify --records` names them. Look for an expiry rule of the bucket.'
+
       - alert: ThalwegCertificateExpires
         expr: 'thalweg_certificate_expiry_timestamp_seconds - time() < 30 * 86400'
         for: 15m
