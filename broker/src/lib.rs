@@ -12,6 +12,7 @@
 mod api;
 pub mod coordinator;
 mod frontend;
+mod remote_reads;
 pub mod replication;
 mod server;
 pub mod tiering;

@@ -46,7 +46,7 @@ pub use driver::decompressor::{Decompressor, DecompressorWorker};
 pub use driver::deletion::{Deletion, delete_as_leaders, delete_records};
 pub use driver::doubts::{Doubted, Doubts};
 pub use driver::gathering::Gathering;
-pub use driver::partition::{Description, Partition, Parts};
+pub use driver::partition::{Description, Partition, Parts, RemoteRead};
 pub use driver::read::{Fetched, Found, OffsetQuery, ReadFrom, ReadRequest};
 pub use driver::recompression::Recompression;
 pub use driver::search::Search;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use thalweg_protocol::Offset;
+use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::chunk::DecodedBatch;
 
@@ -30,6 +30,12 @@ impl BatchCache {
         self.uses += 1;
         *used = self.uses;
         Some((batch, index))
+    }
+
+    /// The leader epoch of a record, if it is cached. Does not count as a use.
+    pub(crate) fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
+        let (_, (batch, _)) = self.batches.range(offset..).next()?;
+        batch.index_of(offset).map(|_| batch.leader_epoch())
     }
 
     /// Drops the batches below `start`. Evicts more than necessary, so that the next insertions need no sorting.

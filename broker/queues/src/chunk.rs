@@ -8,7 +8,7 @@ use thalweg_protocol::batch::{
     AbortFilter, Batch, BatchError, BatchHeader, BatchReader, HEADER_BYTES, RecordRef, Scratch,
     excerpt,
 };
-use thalweg_protocol::{AbortedTransaction, DELIVER_AT_HEADER, Offset, TimestampMs};
+use thalweg_protocol::{AbortedTransaction, DELIVER_AT_HEADER, LeaderEpoch, Offset, TimestampMs};
 
 /// The decoded size from which a chunk takes no further batch. A read of compressed batches may hold a thousand times its size.
 const DECODED_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -20,6 +20,8 @@ pub struct Chunk {
     /// The batches with such records, in order. The first may begin before the range.
     pub(crate) batches: Vec<Arc<DecodedBatch>>,
     pub(crate) stored_bytes: usize,
+    /// The base offset and the leader epoch of the first batch, whether or not it has such records.
+    pub(crate) first: Option<(Offset, LeaderEpoch)>,
 }
 
 #[derive(Debug)]
@@ -53,7 +55,8 @@ impl Chunk {
         aborted: &[AbortedTransaction],
         uncompressed_bytes_max: usize,
     ) -> Result<Self, BatchError> {
-        let mut chunk = Self { range: from..from, batches: Vec::new(), stored_bytes: 0 };
+        let mut chunk =
+            Self { range: from..from, batches: Vec::new(), stored_bytes: 0, first: None };
         let (mut filter, mut scratch) = (AbortFilter::new(aborted.iter().copied()), Scratch::new());
         let mut decoded_bytes = 0;
         for batch in BatchReader::new(batches) {
@@ -67,6 +70,7 @@ impl Chunk {
                 Err(error) if chunk.range.is_empty() => return Err(error),
                 Err(_) => break,
             };
+            chunk.first.get_or_insert((header.base_offset, header.leader_epoch));
             chunk.range.end = chunk.range.end.max(header.next_offset());
             chunk.stored_bytes += header.total_bytes();
             decoded_bytes += decoded.as_ref().map_or(0, |it| it.memory_bytes);
@@ -111,6 +115,10 @@ impl DecodedBatch {
 
     pub(crate) fn last_offset(&self) -> Offset {
         self.header.last_offset()
+    }
+
+    pub(crate) const fn leader_epoch(&self) -> LeaderEpoch {
+        self.header.leader_epoch
     }
 
     pub(crate) fn index_of(&self, offset: Offset) -> Option<usize> {

@@ -36,7 +36,7 @@ pub trait Logs {
     /// The end of the largest epoch that is not above `epoch`; `None` if the log has never had a record.
     fn epoch_end(&self, at: TopicPartition, epoch: LeaderEpoch) -> Option<Offset>;
 
-    /// The leader epoch of the record at an offset; `None` if the offset is outside the log.
+    /// The leader epoch of the record at an offset; `None` below the local start.
     fn epoch_at(&self, at: TopicPartition, offset: Offset) -> Option<LeaderEpoch>;
 }
 
@@ -44,7 +44,12 @@ pub trait Logs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogFacts {
     pub leader_epoch: LeaderEpoch,
+    /// The epoch of the last unclean election, or -1.
+    pub unclean_epoch: LeaderEpoch,
+    /// Only the records below it count as removed.
     pub log_start: Offset,
+    /// The records from the log start up to this offset are only in the store.
+    pub local_start: Offset,
     /// The high watermark or the last stable offset, by the isolation of the queue.
     pub readable_end: Offset,
     /// False while the high watermark of a new leader may lag behind that of its predecessor.

@@ -89,13 +89,20 @@ enum Stage {
     Open(Box<SharePartition>),
 }
 
-/// The search for the first record of a queue that begins some time ago.
+/// The search for the offset at which the scan continues: by time for a new queue, or backwards in the store for records that
+/// an unclean election has replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Location {
     Unknown,
     Asked,
     /// `None` if no record is recent enough.
     Found(Option<Offset>),
+    /// The records from this offset on were replaced, and the batch before it is not compared yet.
+    Lowered(Offset),
+    /// The batch before this offset is being read.
+    Comparing(Offset),
+    /// The scan holds up to this offset.
+    Compared(Offset),
 }
 
 /// The call to the shard, which is repeated unchanged until it is answered.
@@ -179,8 +186,14 @@ impl Queue {
         result: Result<Chunk, ApiError>,
         context: &QueueContext<'_>,
     ) {
-        if let Some(share) = self.tracked_as(id).and_then(Tracked::share) {
-            share.on_read(result, context);
+        match self.tracked_as(id).map(|tracked| &mut tracked.stage) {
+            Some(Stage::Open(share)) => share.on_read(result, context),
+            Some(Stage::Locating(opened, _, location)) => {
+                if let Err(error) = location.compare(opened, result) {
+                    self.untrack(id.at, &error);
+                }
+            }
+            _ => {}
         }
     }
 

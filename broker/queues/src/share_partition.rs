@@ -11,19 +11,17 @@ pub(crate) use reads::Demand;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
-use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariants::Violation;
-use thalweg_groups::{Basis, Opened, Save, ShareStep};
+use thalweg_groups::{Opened, Save, ShareStep};
 use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::native::ApiError;
-use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
+use thalweg_protocol::{Isolation, Offset};
 
 use crate::backlog::Backlog;
 use crate::cache::BatchCache;
 use crate::context::{LogFacts, QueueContext};
-use crate::effect::ShareId;
+use crate::effect::{Read, ShareId};
 use crate::entries::State;
-use crate::epochs::common_end;
 use crate::read_ahead::ReadAhead;
 use crate::request::{Delivery, RequestId};
 use crate::saver::Saver;
@@ -46,9 +44,12 @@ pub(crate) struct SharePartition {
     isolation: Isolation,
     cache: BatchCache,
     ahead: ReadAhead,
-    reading: Option<(Purpose, Isolation)>,
+    reading: Option<(Purpose, Read)>,
     /// The last failed read, and the time of the next read.
     read_failure: Option<(ApiError, Monotonic)>,
+    /// The time of the next read from the store, if the last such read has missed or failed. Records on the disk are then
+    /// served first.
+    store_resumes: Option<Monotonic>,
     /// The cursor of the last rescan.
     rescanned_cursor: Offset,
     /// The last scan or rescan. They take turns.
@@ -117,33 +118,16 @@ pub(crate) struct LockTerm {
 }
 
 impl SharePartition {
-    /// Continues from the stored state. `first` is the offset at which to begin if that state has none.
+    /// Continues from the stored state. Its scan holds up to `end`.
     pub(crate) fn open(
         id: ShareId,
         opened: &Opened,
-        first: Offset,
+        end: Offset,
         log: LogFacts,
         seed: u64,
         context: &QueueContext<'_>,
     ) -> Result<Self, DecodeError> {
         let newest = opened.saves.last();
-        let (stored_end, epoch) = match (newest, opened.basis) {
-            (Some(save), _) => (save.progress.end, save.end_epoch),
-            (None, Basis::Commit { offset, .. }) if offset >= Offset::ZERO => {
-                (offset, opened.commit_epoch)
-            }
-            (None, _) => (first, LeaderEpoch::UNCHECKED),
-        };
-        // An unclean election or a lost disk may have replaced records that were scanned.
-        let epoch_end =
-            context.logs.epoch_end(id.at, epoch).filter(|_| epoch >= LeaderEpoch::FIRST);
-        let mut end = stored_end.min(log.log_end).min(epoch_end.unwrap_or(stored_end));
-        if let Some(snapshot) = opened.saves.first() {
-            end = common_end(context.logs, id.at, end, &snapshot.epochs);
-        }
-        if planted(Defect::IgnoreLostTail) {
-            end = stored_end;
-        }
         let lock = Duration::from_millis(newest.map_or(0, |save| save.lock_ms).into());
         let locks_end = context.now.plus(lock);
         let waiting = newest.map_or(0, |save| save.progress.waiting);
@@ -158,6 +142,7 @@ impl SharePartition {
             ahead: ReadAhead::NONE,
             reading: None,
             read_failure: None,
+            store_resumes: None,
             rescanned_cursor: Offset::NONE,
             last_turn: Purpose::Scan,
             is_scan_paused: false,
@@ -197,13 +182,15 @@ impl SharePartition {
         }
     }
 
-    /// The next time at which a lock expires, a record is due, or more workers may be woken.
+    /// The next time at which a lock expires, a record is due, more workers may be woken, or the store may be read.
     pub(crate) fn next_change(&self, context: &QueueContext<'_>) -> Option<Monotonic> {
         let index = self.backlog.entries.index();
         let delay = |ms: i64| context.now.plus(Duration::from_millis(ms.max(0).unsigned_abs()));
         let due = index.delayed.first().map(|(due, _)| delay(due.since(context.wall)));
         let expiry = index.expiring.first().map(|(expires, _)| *expires);
-        [due, expiry, (self.promised > 0).then_some(self.promise_end)].into_iter().flatten().min()
+        let promise = (self.promised > 0).then_some(self.promise_end);
+        let store = self.store_resumes.filter(|resumes| *resumes > context.now);
+        [due, expiry, promise, store].into_iter().flatten().min()
     }
 
     /// Whether the state may be dropped: it is saved, and no time changes it before the next fetch.

@@ -13,6 +13,9 @@ use super::read_replica::{Location, Routing, route};
 use super::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::{Fetched, ReadFrom};
 
+/// The time for which a fetch without records waits for a load from the store, even if it has asked for less.
+const LOAD_WAIT: Duration = Duration::from_millis(500);
+
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) from: ReadFrom,
@@ -74,7 +77,8 @@ impl Call for Request {
             self.limit_to(allowance);
         }
         self.apply_rack(&services, &context.listener);
-        let mut attempt = Attempt::new(&self, context.standing_fetch.take());
+        let mut attempt =
+            Attempt::new(&self, context.standing_fetch.take()).with_cache(services.cache.clone());
         let is_read = attempt.update_now(&services.table, &self);
         if is_read && attempt.is_final(&self) {
             return Started::Ready(Ok(attempt.into_response(&context.standing_fetch)));
@@ -84,7 +88,11 @@ impl Call for Request {
             if !is_read {
                 attempt = read_in_pool(&services, &request, attempt).await;
             }
-            attempt = wait(&services, &request, attempt, context.early_end.take()).await;
+            let mut wait_max = request.wait_max;
+            if attempt.awaits_load() {
+                wait_max = wait_max.max(LOAD_WAIT.min(context.timeout / 2));
+            }
+            attempt = wait(&services, &request, attempt, wait_max, context.early_end.take()).await;
             Ok(attempt.into_late_response(&services, &context))
         })
     }
@@ -135,9 +143,10 @@ async fn wait(
     services: &Services,
     request: &Arc<Request>,
     mut attempt: Attempt,
+    wait_max: Duration,
     early_end: Option<CancellationToken>,
 ) -> Attempt {
-    let deadline = tokio::time::sleep(request.wait_max);
+    let deadline = tokio::time::sleep(wait_max);
     tokio::pin!(deadline);
     // Without a token, this never ends.
     let early_end = early_end.unwrap_or_default();

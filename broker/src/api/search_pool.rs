@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::ErrorCode;
+use tokio::sync::Semaphore;
 
 use super::Failure;
 use crate::auth::{Identity, Principal};
@@ -21,6 +22,9 @@ const WAITING_MAX: usize = 64;
 /// Running and waiting searches of one client, so that no client can fill the queue.
 const PER_CLIENT_MAX: usize = 16;
 
+/// Searches that hold records from the store at a time. Further searches wait.
+const REMOTE_MAX: usize = 4;
+
 /// A user at an address. Neither a connection nor a client id would do, because a client can have any number of them.
 type Client = (Principal, IpAddr);
 
@@ -30,6 +34,7 @@ pub(crate) struct SearchPool {
     threads: ReadPool,
     /// The client of each search that runs or waits.
     admitted: Arc<Mutex<Vec<Client>>>,
+    remote: Semaphore,
     metrics: Arc<SearchMetrics>,
 }
 
@@ -42,7 +47,7 @@ struct Admission {
 impl SearchPool {
     pub(crate) fn new(metrics: Arc<SearchMetrics>) -> Self {
         let threads = ReadPool::new(RUNNING_MAX, metrics.searches.clone());
-        Self { threads, admitted: Arc::default(), metrics }
+        Self { threads, admitted: Arc::default(), remote: Semaphore::new(REMOTE_MAX), metrics }
     }
 
     pub(super) fn metrics(&self) -> &SearchMetrics {
@@ -57,17 +62,38 @@ impl SearchPool {
         search: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Failure> {
         let admission = self.admit((identity.principal.clone(), identity.address))?;
+        let searched = tokio::time::timeout(timeout, self.run_admitted(admission, search));
+        searched.await.map_err(|_elapsed| late(timeout, "the disk"))
+    }
+
+    /// Like [`run`](Self::run), for a search of the records that `load` gets from the store. The load occupies no thread.
+    pub(super) async fn run_remote<L: Send + 'static, T: Send + 'static>(
+        &self,
+        identity: &Identity,
+        timeout: Duration,
+        load: impl Future<Output = L>,
+        search: impl FnOnce(L) -> T + Send + 'static,
+    ) -> Result<T, Failure> {
+        let admission = self.admit((identity.principal.clone(), identity.address))?;
+        let searched = async {
+            let _turn = self.remote.acquire().await;
+            let loaded = load.await;
+            self.run_admitted(admission, move || search(loaded)).await
+        };
+        tokio::time::timeout(timeout, searched).await.map_err(|_elapsed| late(timeout, "the store"))
+    }
+
+    async fn run_admitted<T: Send + 'static>(
+        &self,
+        admission: Admission,
+        search: impl FnOnce() -> T + Send + 'static,
+    ) -> T {
         let admitted = move || {
             let result = search();
             drop(admission);
             result
         };
-        tokio::time::timeout(timeout, self.threads.run(admitted)).await.map_err(|_elapsed| {
-            let message = format!(
-                "the search has waited {timeout:?} for other searches or for the disk; try again later"
-            );
-            Failure::new(ErrorCode::TimedOut, message)
-        })
+        self.threads.run(admitted).await
     }
 
     fn admit(&self, client: Client) -> Result<Admission, Failure> {
@@ -84,6 +110,13 @@ impl SearchPool {
         let message = format!("{cause} on this broker already; try again later");
         Err(Failure::new(ErrorCode::Overloaded, message))
     }
+}
+
+fn late(timeout: Duration, medium: &str) -> Failure {
+    let message = format!(
+        "the search has waited {timeout:?} for other searches or for {medium}; try again later"
+    );
+    Failure::new(ErrorCode::TimedOut, message)
 }
 
 impl Drop for Admission {

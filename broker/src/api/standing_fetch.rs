@@ -13,6 +13,7 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
+use std::task::Waker;
 use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
@@ -104,6 +105,11 @@ impl Slot {
     pub(super) fn idle_at(&self, position: Position) -> Option<Fetched> {
         let (_, fetched) = self.idle.as_ref().filter(|(known, _)| *known == position)?;
         Some(fetched.without_records())
+    }
+
+    /// Ends the wait in [`WatchedPartitions::changed`].
+    pub(super) fn waker(&self) -> Waker {
+        self.watch.waker()
     }
 
     pub(super) fn set_idle(&mut self, position: Position, fetched: &Fetched) {

@@ -2,7 +2,8 @@
 //!
 //! Computed outside the data path, on request and periodically for the metrics. For each partition with a lag, reads one
 //! batch, and not again until the group commits another offset. Other brokers are asked about the logs of which this broker
-//! has no in-sync replica.
+//! has no in-sync replica. The time of a record that only the store has is that of its block, and is unknown until the
+//! object's trailer is loaded.
 //!
 //! The lag of a queue is the unfinished records that its saves have counted, and the records after their scanned ends.
 
@@ -15,6 +16,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use thalweg_remote::{Cache, Chain};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -26,6 +28,7 @@ use crate::cluster::MetadataHandle;
 use crate::config::GroupSettings;
 use crate::metrics::{GroupSeries, GroupShown, LagShown};
 use crate::partition::{Partition, Table};
+use crate::remote_reads;
 use thalweg_foundation::MutexExt;
 use thalweg_groups::{DescribedGroup, GroupFigures, GroupKind, GroupState};
 
@@ -39,6 +42,7 @@ const READING_MAX: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug)]
 pub(super) struct Lag {
     table: Arc<Table>,
+    cache: Option<Cache>,
     metadata: MetadataHandle,
     elsewhere: Arc<Elsewhere>,
     clock: Arc<dyn Clock>,
@@ -51,6 +55,7 @@ pub(super) struct Lag {
 impl Lag {
     pub(super) fn new(
         table: Arc<Table>,
+        cache: Option<Cache>,
         metadata: MetadataHandle,
         leaders: Arc<dyn AskLogEnds>,
         clock: Arc<dyn Clock>,
@@ -58,7 +63,7 @@ impl Lag {
     ) -> Self {
         let permits = Arc::new(Semaphore::new(2));
         let elsewhere = Arc::new(Elsewhere::new(table.me(), metadata.clone(), leaders));
-        Self { table, metadata, elsewhere, clock, data, permits, times: Arc::default() }
+        Self { table, cache, metadata, elsewhere, clock, data, permits, times: Arc::default() }
     }
 
     /// Runs `look` on a blocking thread, because it may wait for the disk.
@@ -173,13 +178,13 @@ impl Lag {
         elsewhere: &Ends,
     ) -> Option<GroupPosition> {
         if let Some(partition) = self.led(at) {
-            return Some(position_in(&partition, committed));
+            return Some(position_in(self.cache.as_ref(), &partition, committed));
         }
         if let Some(position) = elsewhere.position(at, committed) {
             return Some(position);
         }
         let partition = self.followed(at)?;
-        let mut position = position_in(&partition, committed);
+        let mut position = position_in(self.cache.as_ref(), &partition, committed);
         // A follower learns of the high watermark later than a consumer, which is not beyond the end then.
         if position.is_beyond_end() {
             position.high_watermark = partition.reader().log_end();
@@ -199,12 +204,17 @@ impl Lag {
         }
         let next = position.next_offset();
         let time = self.known_time(at, next).or_else(|| {
-            let partition = self.held(at)?;
-            let time = record_time::read_here(&partition, next)?;
+            let local = self.held(at).and_then(|it| record_time::read_here(&it, next));
+            let time = local.or_else(|| self.remote_time(at, next))?;
             self.times.locked().insert((at, next), time);
             Some(time)
         })?;
         (time != TimestampMs::NONE).then(|| wall.since(time).max(0))
+    }
+
+    fn remote_time(&self, at: TopicPartition, offset: Offset) -> Option<TimestampMs> {
+        let head = self.metadata.image().tiering().head(at)?;
+        self.cache.as_ref()?.time_at(&Chain::of(at, &head)?, offset)
     }
 
     fn known_time(&self, at: TopicPartition, offset: Offset) -> Option<TimestampMs> {
@@ -293,14 +303,16 @@ fn count_queue(
 }
 
 /// The position of a group in a local replica. May wait for the disk.
-fn position_in(partition: &Partition, committed: Offset) -> GroupPosition {
+fn position_in(cache: Option<&Cache>, partition: &Partition, committed: Offset) -> GroupPosition {
     let (log_start, high_watermark) = (partition.log_start(), partition.high_watermark());
     let last_stable = partition.reader().last_stable_offset(high_watermark);
     // Deleted records do not count. Without a committed offset, all others do.
     let next = committed.max(log_start);
     // No consumer commits beyond the last record that it gets, so trailing markers and aborted records do not count.
     // Finding them reads the log, which a group at or beyond that end does not need.
-    let records_end = |end: Offset| if next < end { partition.records_end(end) } else { end };
+    let records_end = |end: Offset| {
+        if next < end { remote_reads::records_end(cache, partition, end) } else { end }
+    };
     let lag_end = records_end(high_watermark);
     let is_open = last_stable < high_watermark;
     GroupPosition {

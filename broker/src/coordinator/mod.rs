@@ -41,7 +41,7 @@ pub use error::CoordinatorError;
 pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
 pub use messages::{Marked, ShardCall, ShardReply};
 pub(crate) use queues::{Acquired, Queues};
-pub use queues::{LedLogs, read_for_queue};
+pub use queues::{LedLogs, QueueRead, read_for_queue};
 pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use thalweg_protocol::{
     BrokerId, PartitionIndex, ProducerId, ProducerPair, TopicId, TopicPartition, TransactionNumber,
 };
+use thalweg_remote::Cache;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
@@ -45,6 +46,8 @@ const FIGURES_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct CoordinatorOptions {
     pub config: Arc<BrokerConfig>,
     pub table: Arc<Table>,
+    /// The store with its cache; `None` without `tiering.url`.
+    pub cache: Option<Cache>,
     pub metadata: MetadataHandle,
     /// Knows whether the metadata is current. Without a lease, the metadata always counts as current.
     pub lease: Option<Arc<Heartbeats>>,
@@ -92,12 +95,13 @@ impl Coordinator {
         let config = &options.config;
         let (data, clock) = (options.data.clone(), Arc::clone(&options.clock));
         let (table, metadata) = (Arc::clone(&options.table), options.metadata.clone());
-        let lag = Lag::new(table, metadata, options.leaders, clock, data);
+        let lag = Lag::new(table, options.cache.clone(), metadata, options.leaders, clock, data);
         let (markers, released) = mpsc::channel(RELEASED_MAX);
         let mut groups = GroupOptions::of(&config.groups);
         let memory_share = config.memory_limit.and_then(|it| usize::try_from(it.bytes() / 16).ok());
         groups.save_bytes_max = groups.save_bytes_max.min(memory_share.unwrap_or(usize::MAX));
         let shard_options = ShardOptions {
+            cache: options.cache.clone(),
             groups: Arc::new(groups),
             transactions: TransactionOptions::of(&config.transactions),
             cleanup_interval: config.groups.cleanup_interval_ms.duration(),
@@ -255,6 +259,10 @@ impl Coordinator {
     ) -> Result<TransactionNumber, CoordinatorError> {
         self.check_transactions()?;
         self.permits.get(id, pair, enlists, participants, timeout).await
+    }
+
+    pub(crate) fn cache(&self) -> Option<&Cache> {
+        self.router.options().cache.as_ref()
     }
 
     /// The queues of the partitions that are led here. A broker must call this only once.

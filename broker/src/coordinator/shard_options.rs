@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_remote::Cache;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 
@@ -25,6 +26,7 @@ pub(super) struct ShardOptions {
     /// Whether to load the shard even if its log is damaged.
     pub(super) skip_damage: bool,
     pub(super) table: Arc<Table>,
+    pub(super) cache: Option<Cache>,
     pub(super) metadata: MetadataHandle,
     pub(super) lease: Option<Arc<Heartbeats>>,
     pub(super) clock: Arc<dyn Clock>,

@@ -10,6 +10,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::task::Waker;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::TopicPartition;
@@ -39,6 +40,13 @@ impl Changes {
     }
 }
 
+/// Lets the end of a load from the store wake a fetch.
+impl std::task::Wake for Changes {
+    fn wake(self: Arc<Self>) {
+        self.waiter.notify_one();
+    }
+}
+
 /// Connects one partition with a list of changes.
 #[derive(Debug)]
 pub(crate) struct Listener {
@@ -56,6 +64,10 @@ impl Listener {
     /// the caller sees a change that still found the flag set.
     pub(crate) fn rearm(&self) {
         self.is_queued.swap(false, Ordering::AcqRel);
+    }
+
+    pub(crate) fn waker(&self) -> Waker {
+        Waker::from(Arc::clone(&self.changes))
     }
 
     pub(crate) fn changed(&self) {

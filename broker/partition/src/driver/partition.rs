@@ -4,6 +4,8 @@
 
 mod tier;
 
+pub use tier::RemoteRead;
+
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -293,7 +295,7 @@ impl Partition {
     }
 
     /// Rolls and deletes segments by age and size. Returns the number of deleted segments.
-    pub(crate) fn clean(&self, now: TimestampMs) -> Result<usize, PartitionError> {
+    pub fn clean(&self, now: TimestampMs) -> Result<usize, PartitionError> {
         let mut guard = self.lock_log()?;
         let log = self.open(&mut guard)?;
         log.expire_producers(now);

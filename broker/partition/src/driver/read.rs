@@ -9,9 +9,10 @@ use thalweg_base::metrics::TopicMetrics;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::{AbortedTransaction, BrokerId, Isolation, LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::{DirState, LogReader, LogSlice, Read, ReadError};
+use thalweg_storage::object::BlockRead;
+use thalweg_storage::{DirState, LogReader, LogSlice, Read, ReadError, TimedOffset};
 
-use super::partition::Partition;
+use super::partition::{Partition, RemoteRead};
 use crate::error::PartitionError;
 
 /// The bytes that are copied at a time to look at the headers of emptied batches.
@@ -66,6 +67,8 @@ pub struct Fetched {
 #[derive(Debug)]
 struct FetchedRecords {
     read: Read<LogSlice>,
+    /// The read that the store has yet to serve. Until then, `read` is empty.
+    remote: Option<Box<RemoteRead>>,
     /// Whether a follower has served a consumer.
     is_from_follower: bool,
     traffic: Arc<TopicMetrics>,
@@ -85,6 +88,19 @@ pub enum OffsetQuery {
     AtOrAfter(TimestampMs),
     /// The same among the records that a consumer gets.
     RecordAtOrAfter(TimestampMs),
+    /// The first offset that can be read without the store.
+    LocalStart,
+    /// The last offset in the store; -1 without objects.
+    LastRemote,
+    /// The first offset that is not uploaded yet; -1 without a head.
+    RemoteEnd,
+}
+
+impl OffsetQuery {
+    /// Whether a new leader must know the high watermark before it answers.
+    pub const fn needs_high_watermark(self) -> bool {
+        !matches!(self, Self::Earliest | Self::LocalStart | Self::LastRemote | Self::RemoteEnd)
+    }
 }
 
 /// An offset found by time; -1 for both if no record is recent enough.
@@ -99,8 +115,24 @@ pub struct Found {
     pub next_epoch: Option<LeaderEpoch>,
 }
 
+impl Found {
+    const NOTHING: Self = Self {
+        offset: Offset::NONE,
+        timestamp: TimestampMs::NONE,
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        next_epoch: None,
+    };
+}
+
+impl From<TimedOffset> for Found {
+    fn from(TimedOffset { offset, timestamp, leader_epoch }: TimedOffset) -> Self {
+        Self { offset, timestamp, leader_epoch, next_epoch: None }
+    }
+}
+
 impl Partition {
-    /// Reads committed records from an offset on. May block on the disk.
+    /// Reads committed records from an offset on. May block on the disk. If only the store has the records, the result names
+    /// the [remote read](Fetched::remote) instead.
     pub fn fetch(&self, request: &ReadRequest) -> Result<Fetched, PartitionError> {
         self.fetch_by(request, |below| {
             let ReadRequest { offset, bytes_max, at_least_one, .. } = *request;
@@ -161,26 +193,28 @@ impl Partition {
             waits = false;
         }
         if request.offset < log_start || request.offset > high_watermark && !waits {
-            return Err(PartitionError::OutOfRange {
-                name: self.to_string(),
-                offset: request.offset,
-                log_start,
-                high_watermark,
-            });
+            return Err(self.out_of_range(request.offset));
         }
         let last_stable_offset = self.reader.last_stable_offset(high_watermark);
         let readable_end = readable_end(request.isolation, last_stable_offset, high_watermark);
         let wanted =
             request.offset < readable_end && (request.bytes_max > 0 || request.at_least_one);
-        let read = wanted.then(|| read(readable_end)).transpose();
-        let read = read.map_err(|error| self.read_failed(error))?;
+        let (read, remote) = match wanted.then(|| read(readable_end)).transpose() {
+            Ok(read) => (read, None),
+            Err(error) => {
+                let ReadRequest { offset: from, bytes_max, at_least_one, isolation, .. } = *request;
+                let read =
+                    BlockRead { from, bytes_max, below: readable_end, at_least_one, isolation };
+                (Some(Read::empty(from)), Some(Box::new(self.remote_read(read, error)?)))
+            }
+        };
         let mut aborted = read.as_ref().map_or_else(Vec::new, |read| read.aborted().to_vec());
         if planted(Defect::FetchOmitsAborts) {
             aborted.clear();
         }
         let records = read.map(|read| {
             let traffic = Arc::clone(self.traffic.figures());
-            Box::new(FetchedRecords { read, is_from_follower: false, traffic })
+            Box::new(FetchedRecords { read, remote, is_from_follower: false, traffic })
         });
         Ok(Fetched {
             high_watermark,
@@ -193,7 +227,12 @@ impl Partition {
         })
     }
 
-    /// Finds an offset by time. May block on the disk.
+    pub(super) fn out_of_range(&self, offset: Offset) -> PartitionError {
+        let (log_start, high_watermark) = (self.log_start(), self.committed_end());
+        PartitionError::OutOfRange { name: self.to_string(), offset, log_start, high_watermark }
+    }
+
+    /// Finds an end of the log, or an offset by time among the records on the disk. May block on the disk.
     pub fn find_offset(
         &self,
         query: OffsetQuery,
@@ -202,7 +241,7 @@ impl Partition {
         leader_epoch: LeaderEpoch,
     ) -> Result<Found, PartitionError> {
         let current = self.check_serves(from, leader_epoch)?;
-        if query != OffsetQuery::Earliest && !self.knows_high_watermark() {
+        if query.needs_high_watermark() && !self.knows_high_watermark() {
             return Err(PartitionError::HighWatermarkUnknown { name: self.to_string() });
         }
         let high_watermark = self.committed_end();
@@ -216,6 +255,20 @@ impl Partition {
         };
         let found = match query {
             OffsetQuery::Earliest => return Ok(end(self.log_start())),
+            OffsetQuery::LocalStart => {
+                return Ok(end(self.log_start().max(self.reader.local_start())));
+            }
+            OffsetQuery::LastRemote => {
+                let last = self.head().and_then(|head| head.last);
+                return Ok(last.map_or(Found::NOTHING, |last| Found {
+                    offset: last.name.end.plus(-1),
+                    leader_epoch: last.last_epoch,
+                    ..Found::NOTHING
+                }));
+            }
+            OffsetQuery::RemoteEnd => {
+                return Ok(self.head().map_or(Found::NOTHING, |head| end(head.remote_end)));
+            }
             OffsetQuery::Latest if from == ReadFrom::AnyReplica => {
                 return Ok(end(self.reader.log_end()));
             }
@@ -231,6 +284,14 @@ impl Partition {
             drop(self.reader.check_batch(*from));
         }
         let found = found.map_err(|error| self.read_failed(error))?;
+        let log_start = self.log_start().min(high_watermark);
+        if found.is_some_and(|found| found.offset < log_start) {
+            // The log start of a tiered partition rises before its records leave the disk. Complete that deletion.
+            if self.reader.local_start() < log_start {
+                self.raise_log_start(Some(log_start))?;
+            }
+            return self.find_offset(query, from, isolation, leader_epoch);
+        }
         // The search skips damaged ranges, and one of them may have the record that it should find.
         let skipped_end = match (query, found) {
             (OffsetQuery::AtOrAfter(_) | OffsetQuery::RecordAtOrAfter(_), Some(found)) => {
@@ -242,20 +303,7 @@ impl Partition {
         if let Some(offset) = damaged.find(|it| *it < skipped_end && self.may_repair_at(*it)) {
             return Err(PartitionError::Repairing { name: self.to_string(), offset });
         }
-        Ok(found.map_or(
-            Found {
-                offset: Offset::NONE,
-                timestamp: TimestampMs::NONE,
-                leader_epoch: LeaderEpoch::UNCHECKED,
-                next_epoch: None,
-            },
-            |found| Found {
-                offset: found.offset,
-                timestamp: found.timestamp,
-                leader_epoch: found.leader_epoch,
-                next_epoch: None,
-            },
-        ))
+        Ok(found.map_or(Found::NOTHING, Found::from))
     }
 
     /// The largest epoch in the log that is not above `wanted`, and its end.
@@ -341,7 +389,7 @@ impl Partition {
         self.reader.epoch_at(offset).unwrap_or(LeaderEpoch::UNCHECKED)
     }
 
-    fn read_failed(&self, error: ReadError) -> PartitionError {
+    pub(super) fn read_failed(&self, error: ReadError) -> PartitionError {
         let name = self.to_string();
         match error {
             ReadError::Corrupt { from, .. } if self.may_repair(&error) => {
@@ -380,6 +428,18 @@ impl Fetched {
         Self { aborted: Vec::new(), records: None, ..*self }
     }
 
+    /// The read that the store must serve. Until it is [filled](Self::fill), the result has no records.
+    pub fn remote(&self) -> Option<&RemoteRead> {
+        self.records.as_ref()?.remote.as_deref()
+    }
+
+    /// Takes the result of the [remote read](Self::remote).
+    pub fn fill(&mut self, read: Read<LogSlice>) {
+        let records = self.records.as_mut().expect("only a remote read is filled");
+        self.aborted = read.aborted().to_vec();
+        (records.read, records.remote) = (read, None);
+    }
+
     /// The size of the records.
     pub fn bytes(&self) -> usize {
         self.records.as_ref().map_or(0, |records| records.read.bytes().len())
@@ -408,7 +468,7 @@ impl Fetched {
     /// The records as whole batches, unchanged from the log. Counts them as sent.
     pub fn into_records(self) -> LogSlice {
         let Some(records) = self.records else { return LogSlice::default() };
-        let FetchedRecords { read, is_from_follower, traffic } = *records;
+        let FetchedRecords { read, is_from_follower, traffic, .. } = *records;
         let bytes = read.bytes().len() as u64;
         traffic.fetched_bytes.increment(bytes);
         if read.was_cold() {

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
-use thalweg_storage::{ReadError, SearchRequest, SearchResult};
+use thalweg_storage::{ReadError, RemotePiece, SearchRequest, SearchResult};
 
 use super::partition::Partition;
 use crate::error::PartitionError;
@@ -31,9 +31,11 @@ pub struct Search {
 
 impl Partition {
     /// Searches from the newest offset down, until a limit is reached or `goes_on` returns false. Blocks on the disk.
+    /// Ends at the local start, unless `remote` has the records below the end of the offsets.
     pub fn search(
         &self,
         search: &Search,
+        remote: &[RemotePiece],
         goes_on: &dyn Fn() -> bool,
     ) -> Result<SearchResult, PartitionError> {
         let epoch = self.check_leads(search.leader_epoch)?;
@@ -47,6 +49,7 @@ impl Partition {
         request.hits_max = search.hits_max.min(HITS_MAX);
         request.hit_bytes_max = HIT_BYTES_MAX;
         request.read_bytes_max = search.read_bytes_max;
+        (request.remote_start, request.remote) = (self.head().map(|head| head.log_start), remote);
         let result = self.reader.search(&request, goes_on);
         // Only a follower truncates. So if the epoch still holds, all hits are from one history.
         self.check_leads(epoch)?;

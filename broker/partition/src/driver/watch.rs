@@ -1,6 +1,7 @@
 //! Registrations for the changes of partitions.
 
 use std::sync::{Arc, Weak};
+use std::task::Waker;
 
 use super::changes::{Changes, Listener, Listeners};
 use super::partition::Partition;
@@ -37,6 +38,11 @@ impl Watch {
     /// Whether it watches this replica, and not an earlier replica of the same partition.
     pub fn is_of(&self, partition: &Arc<Partition>) -> bool {
         std::ptr::eq(self.partition.as_ptr(), Arc::as_ptr(partition))
+    }
+
+    /// Wakes the task that waits for the changes, without reporting the partition.
+    pub fn waker(&self) -> Waker {
+        self.listener.waker()
     }
 
     /// Has the next change reported, too. Call this before reading the partition.

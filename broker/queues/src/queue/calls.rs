@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use thalweg_base::config::OffsetReset;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_groups::{Basis, QueueCall, QueueReply, ShareStep, StepOutcome};
+use thalweg_groups::{Basis, Opened, QueueCall, QueueReply, ShareStep, StepOutcome};
 use thalweg_protocol::native::ApiError;
-use thalweg_protocol::{ErrorCode, Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::{ErrorCode, Isolation, Offset, TimestampMs, TopicPartition};
 
 use super::{Call, Location, Queue, Stage, Tracked};
+use crate::chunk::Chunk;
 use crate::context::{LogFacts, QueueContext};
-use crate::effect::Effect;
+use crate::effect::{Effect, Read};
+use crate::epochs::Scanned;
 use crate::request::{Acknowledgement, QueueError};
 use crate::requests::Granted;
 use crate::share_partition::{LockTerm, Part, SharePartition, Ticket};
@@ -198,15 +200,28 @@ impl Queue {
             _ if !log.knows_high_watermark => return,
             (OffsetReset::Earliest | OffsetReset::Latest, _) => log.readable_end,
             (_, Location::Found(offset)) => offset.unwrap_or(log.readable_end),
-            (_, Location::Asked) => return,
             (OffsetReset::ByDuration(age), Location::Unknown) => {
                 let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
                 *location = Location::Asked;
                 let time = context.wall.plus(-age_ms).max(TimestampMs::new(0));
                 return self.effects.push(Effect::Find(tracked.id, time));
             }
+            _ => return,
         };
-        match SharePartition::open(tracked.id, opened, first, log, self.random.u64(..), context) {
+        // An unclean election or a lost disk may have replaced records that were scanned.
+        let scanned = Scanned::of(opened, first);
+        let end = match *location {
+            Location::Comparing(_) => return,
+            Location::Lowered(end) | Location::Compared(end) => end,
+            _ => scanned.local_end(context.logs, at, log),
+        };
+        if *location != Location::Compared(end) && scanned.needs_store(end, log) {
+            *location = Location::Comparing(end);
+            let read =
+                Read { from: end.plus(-1), bytes_max: 1, isolation: Isolation::ReadUncommitted };
+            return self.effects.push(Effect::Read(tracked.id, read));
+        }
+        match SharePartition::open(tracked.id, opened, end, log, self.random.u64(..), context) {
             Ok(mut share) => {
                 share.update(log, context);
                 tracked.stage = Stage::Open(Box::new(share));
@@ -223,6 +238,30 @@ impl Queue {
                 self.untrack(at, &ApiError::new(ErrorCode::Corrupt, message));
             }
         }
+    }
+}
+
+impl Location {
+    /// Takes the batch that was read for a comparison. Damage, and a store that keeps failing, end the open.
+    pub(super) fn compare(
+        &mut self,
+        opened: &Opened,
+        result: Result<Chunk, ApiError>,
+    ) -> Result<(), ApiError> {
+        let Self::Comparing(end) = *self else { return Ok(()) };
+        *self = match result.map(|chunk| chunk.first) {
+            Ok(Some((_, epoch))) if Scanned::of(opened, end).has(end.plus(-1), epoch) => {
+                Self::Compared(end)
+            }
+            Ok(Some((base, _))) => Self::Lowered(base.min(end.plus(-1))),
+            Err(error)
+                if !matches!(error.code, ErrorCode::TimedOut | ErrorCode::OffsetOutOfRange) =>
+            {
+                return Err(error);
+            }
+            _ => Self::Lowered(end),
+        };
+        Ok(())
     }
 }
 

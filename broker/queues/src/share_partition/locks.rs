@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use thalweg_base::Monotonic;
 use thalweg_base::config::GroupSettings;
+use thalweg_protocol::Offset;
 use thalweg_protocol::native::Verdict;
-use thalweg_protocol::{LeaderEpoch, Offset};
 
 use super::{LockTerm, Part, SharePartition, Ticket};
 use crate::context::QueueContext;
@@ -30,10 +30,26 @@ impl SharePartition {
         usize::from(settings.locks_max).saturating_sub(self.backlog.entries.index().locked)
     }
 
-    /// The lowest available record, unless it must wait for the high watermark or for a transaction.
+    /// The lowest available record that does not wait for the store, unless it must wait for the high watermark or for a
+    /// transaction.
     pub(super) fn first_available(&self) -> Option<Offset> {
-        let first = self.backlog.entries.index().available.first();
-        first.copied().filter(|offset| *offset < self.log.readable_end)
+        let available = &self.backlog.entries.index().available;
+        let from = if self.awaits_store() { self.log.local_start } else { Offset::ZERO };
+        available.range(from..).next().copied().filter(|offset| *offset < self.log.readable_end)
+    }
+
+    /// Whether the lowest available record must come from a store that is late.
+    fn awaits_store(&self) -> bool {
+        let is_remote =
+            |it: &Offset| *it < self.log.local_start && self.cache.epoch_at(*it).is_none();
+        self.store_resumes.is_some()
+            && self.backlog.entries.index().available.first().is_some_and(is_remote)
+    }
+
+    /// The number of available records that wait for the store.
+    pub(super) fn held_by_store(&self) -> usize {
+        let available = &self.backlog.entries.index().available;
+        if self.awaits_store() { available.range(..self.log.local_start).count() } else { 0 }
     }
 
     /// Whether a fetch may find a record without a read.
@@ -54,7 +70,10 @@ impl SharePartition {
             (DeliveryBuilder::default(), context.settings.attempts_max);
         loop {
             let wanted = room.records().min(self.lock_room(context.settings));
-            if wanted > 0 && self.backlog.entries.index().available.is_empty() {
+            let available = &self.backlog.entries.index().available;
+            if wanted > 0
+                && (available.is_empty() || self.awaits_store() && self.first_available().is_none())
+            {
                 self.scan(wanted, context);
             }
             let Some(offset) = self.first_available().filter(|_| wanted > 0) else { break };
@@ -71,8 +90,9 @@ impl SharePartition {
                 break;
             }
             let attempts = (attempts + 1).min(ATTEMPTS_MAX);
-            let epoch =
-                || context.logs.epoch_at(self.id.at, offset).unwrap_or(LeaderEpoch::UNCHECKED);
+            let epoch = || {
+                context.logs.epoch_at(self.id.at, offset).unwrap_or_else(|| batch.leader_epoch())
+            };
             builder.add(batch, index, attempts, epoch);
             let lock = Lock { member: member.cloned(), expires: context.now, is_pending: true };
             self.backlog.entries.change(offset, |entry| {
@@ -152,7 +172,9 @@ impl SharePartition {
         context: &QueueContext<'_>,
     ) -> Result<bool, QueueError> {
         let is_scanned = (Offset::ZERO..self.backlog.end()).contains(&offset);
-        let is_same = context.logs.epoch_at(self.id.at, offset).is_none_or(|it| it == leader_epoch);
+        let epoch =
+            context.logs.epoch_at(self.id.at, offset).or_else(|| self.cache.epoch_at(offset));
+        let is_same = epoch.is_none_or(|it| it == leader_epoch);
         let entry = self.backlog.entries.get(offset);
         let is_latest = entry.is_some_and(|entry| entry.attempts == attempt);
         match (entry.map(|entry| &entry.state), verdict) {

@@ -1,5 +1,7 @@
 //! Reads the log: the scan finds new records, a rescan finds the next records of keys, and a load gets the record of an entry
 //! again. A share partition has one read in flight. Dead letters are made here, because they copy their records.
+//!
+//! A read from the store that misses or fails is repeated after a pause, during which the records on the disk are read.
 
 use std::time::Duration;
 
@@ -38,6 +40,7 @@ impl SharePartition {
         let entries_max =
             limits.entries_max.min(if self.is_shard_full { ENTRIES_MIN } else { usize::MAX });
         let is_ordered = context.settings.orders_by_key;
+        let wanted = wanted.saturating_add(self.held_by_store());
         'batches: while let Some(batch) = self.ahead.first() {
             let mut is_cached = false;
             for record in batch.records_from(self.backlog.end()) {
@@ -66,10 +69,13 @@ impl SharePartition {
         matches!(self.reading, Some((Purpose::Rescan, _)))
     }
 
-    /// The error that fetches get while the log cannot be read. Retention may overtake a read, which is no error.
+    /// The error that fetches get while the log cannot be read. Retention may overtake a read, and a load from
+    /// the store may take long; neither is an error.
     pub(crate) fn read_error(&self) -> Option<&ApiError> {
         let error = self.read_failure.as_ref().map(|(error, _)| error);
-        error.filter(|error| error.code != ErrorCode::OffsetOutOfRange)
+        error.filter(|error| {
+            !matches!(error.code, ErrorCode::OffsetOutOfRange | ErrorCode::TimedOut)
+        })
     }
 
     /// Sends letters, frees memory, and begins the most urgent read.
@@ -82,19 +88,22 @@ impl SharePartition {
     ) {
         let for_letter = self.send_letters(context, effects);
         // Load a record only if a fetch can take it now. Otherwise it would be loaded and evicted in a loop.
-        let for_fetch = self.first_available().filter(|offset| {
-            demand.loads
-                && self.lock_room(context.settings) > 0
-                && self.cache.find(*offset).is_none()
-        });
+        let is_wanted = demand.loads && self.lock_room(context.settings) > 0;
+        let lowest = self.backlog.entries.index().available.first().copied();
+        let for_fetch = [lowest, self.first_available()]
+            .map(|it| it.filter(|offset| is_wanted && self.cache.find(*offset).is_none()));
         self.cache.trim(self.backlog.start(), context.limits.cache_bytes_max);
         let ahead_bytes_max = context.limits.cache_bytes_max.max(context.limits.read_bytes_max);
         self.ahead.trim(ahead_bytes_max, demand.scans, context.now);
         if self.reading.is_some() || self.read_failure.is_some() {
             return;
         }
-        let is_readable = |offset: &Offset| *offset < self.log.readable_end;
-        let load = for_letter.filter(is_readable).or(for_fetch);
+        let is_readable = |offset: &Offset| {
+            *offset < self.log.readable_end
+                && (self.store_resumes.is_none_or(|resumes| resumes <= context.now)
+                    || *offset >= self.log.local_start)
+        };
+        let load = for_letter.into_iter().chain(for_fetch.into_iter().flatten()).find(is_readable);
         let scan = Some(self.backlog.end()).filter(|_| demand.scans && self.ahead.is_empty());
         let rescan = self.next_cursor().filter(|(_, from)| may_rescan && is_readable(from));
         let (purpose, from) = match (load, scan.filter(is_readable), rescan) {
@@ -109,9 +118,9 @@ impl SharePartition {
             }
             _ => return,
         };
-        self.reading = Some((purpose, self.isolation));
         let read =
             Read { from, bytes_max: context.limits.read_bytes_max, isolation: self.isolation };
+        self.reading = Some((purpose, read));
         effects.push(Effect::Read(self.id, read));
     }
 
@@ -124,7 +133,16 @@ impl SharePartition {
     }
 
     pub(crate) fn on_read(&mut self, result: Result<Chunk, ApiError>, context: &QueueContext<'_>) {
-        let Some((purpose, isolation)) = self.reading.take() else { return };
+        let Some((purpose, Read { from, isolation, .. })) = self.reading.take() else { return };
+        if (self.log.log_start..self.log.local_start).contains(&from) {
+            let is_late =
+                |it: &ApiError| matches!(it.code, ErrorCode::TimedOut | ErrorCode::StorageOffline);
+            self.store_resumes =
+                result.as_ref().is_err_and(is_late).then(|| context.now.plus(READ_PAUSE));
+            if self.store_resumes.is_some() {
+                return;
+            }
+        }
         let nothing =
             || ApiError::new(ErrorCode::OffsetOutOfRange, "the read has returned no batch");
         let chunk = match result

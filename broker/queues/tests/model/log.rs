@@ -28,7 +28,12 @@ struct Batch {
 #[derive(Clone, Debug)]
 pub struct Log {
     pub epoch: LeaderEpoch,
+    pub unclean_epoch: LeaderEpoch,
     start: i64,
+    /// Earlier records are only in the store.
+    pub local_start: i64,
+    /// The error of each read from the store.
+    pub store_error: Option<ErrorCode>,
     batches: Vec<Batch>,
 }
 
@@ -40,7 +45,14 @@ impl Batch {
 
 impl Log {
     pub const fn new() -> Self {
-        Self { epoch: LeaderEpoch::FIRST, start: 0, batches: Vec::new() }
+        Self {
+            epoch: LeaderEpoch::FIRST,
+            unclean_epoch: LeaderEpoch::UNCHECKED,
+            start: 0,
+            local_start: 0,
+            store_error: None,
+            batches: Vec::new(),
+        }
     }
 
     pub fn end(&self) -> i64 {
@@ -87,13 +99,16 @@ impl Log {
 
     pub fn lose_tail(&mut self, batches: usize) {
         for _ in 0..batches {
-            self.batches.pop_if(|batch| batch.base >= self.start);
+            self.batches.pop_if(|batch| batch.base >= self.start.max(self.local_start));
         }
     }
 
     pub fn read(&self, Read { from, bytes_max, .. }: Read) -> Result<Chunk, ApiError> {
         if from.get() < self.start {
             return Err(ApiError::new(ErrorCode::OffsetOutOfRange, "retention has removed it"));
+        }
+        if let Some(code) = self.store_error.filter(|_| from.get() < self.local_start) {
+            return Err(ApiError::new(code, "the store fails"));
         }
         let (mut bytes, later) =
             (Vec::new(), self.batches.iter().filter(|it| it.end() > from.get()));
@@ -111,7 +126,9 @@ impl Logs for Log {
     fn facts(&self, _: TopicPartition) -> Result<LogFacts, ApiError> {
         Ok(LogFacts {
             leader_epoch: self.epoch,
+            unclean_epoch: self.unclean_epoch,
             log_start: Offset::new(self.start),
+            local_start: Offset::new(self.local_start),
             readable_end: Offset::new(self.end()),
             knows_high_watermark: true,
             log_end: Offset::new(self.end()),
@@ -120,11 +137,13 @@ impl Logs for Log {
 
     fn epoch_end(&self, _: TopicPartition, epoch: LeaderEpoch) -> Option<Offset> {
         let later = self.batches.iter().find(|batch| batch.epoch > epoch);
-        Some(Offset::new(later.map_or_else(|| self.end(), |batch| batch.base)))
+        Some(Offset::new(
+            later.map_or_else(|| self.end(), |batch| batch.base.max(self.local_start)),
+        ))
     }
 
     fn epoch_at(&self, _: TopicPartition, offset: Offset) -> Option<LeaderEpoch> {
         let batch = self.batches.iter().find(|batch| batch.end() > offset.get());
-        batch.filter(|_| offset.get() >= self.start).map(|batch| batch.epoch)
+        batch.filter(|_| offset.get() >= self.start.max(self.local_start)).map(|batch| batch.epoch)
     }
 }

@@ -6,10 +6,12 @@
 mod error;
 mod loader;
 mod queries;
+mod search;
 mod times;
 mod walk;
 
 pub use error::RemoteError;
 pub(crate) use queries::check_range;
 pub use queries::{Depth, Objects, Oldest};
+pub use search::RemoteSearch;
 pub use walk::Chain;

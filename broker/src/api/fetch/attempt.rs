@@ -1,7 +1,10 @@
 //! Reads the partitions of a fetch. Most partitions of a large fetch are idle, so a partition without records is read again only
 //! after it has changed.
 
+use std::cell::Cell;
+
 use thalweg_protocol::{ErrorCode, LeaderEpoch, TopicPartition};
+use thalweg_remote::{Cache, Purpose};
 
 use super::{Item, Request, Response};
 use crate::api::in_pool::ITEMS_AT_ONCE;
@@ -9,6 +12,7 @@ use crate::api::standing_fetch::{Position, StandingFetch, WatchedPartitions};
 use crate::api::superseded::refuse_doubted;
 use crate::api::{Context, Failure, Guard, Operation, Services};
 use crate::partition::{Fetched, Partition, PartitionError, ReadRequest, Table};
+use crate::remote_reads;
 
 /// The number of reads without records after which a fetch returns their last batches.
 const EMPTIED_READS_MAX: usize = 1_000;
@@ -22,6 +26,18 @@ pub(super) struct Attempt {
     active: Vec<usize>,
     bytes: usize,
     failed: bool,
+    cache: Option<Cache>,
+    remote: Remote,
+}
+
+/// The part of the store in the latest reads. Later variants take precedence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Remote {
+    Unused,
+    /// A partition waits for a load, whose end counts as a change.
+    Loading,
+    /// A partition has records from the store. They end with their block, however long the fetch waits.
+    Served,
 }
 
 /// Leads from a changed partition to all its places in the request, since a client may name a partition several times.
@@ -52,7 +68,13 @@ impl Attempt {
             let unread = || Failure::new(ErrorCode::Internal, String::new());
             items.push((item.partition, idle.ok_or_else(unread)));
         }
-        Self { watched, items, links, active, bytes: 0, failed: false }
+        let (cache, remote) = (None, Remote::Unused);
+        Self { watched, items, links, active, bytes: 0, failed: false, cache, remote }
+    }
+
+    /// Lets the attempt read records that only the store has.
+    pub(super) fn with_cache(self, cache: Option<Cache>) -> Self {
+        Self { cache, ..self }
     }
 
     /// Returns false if the reads would wait for the disk, or keep a worker thread from other connections for long. Then the
@@ -85,7 +107,7 @@ impl Attempt {
 
     /// Returns false if `reading` returns `None` for a partition.
     fn update(&mut self, table: &Table, request: &Request, reading: Reading) -> bool {
-        (self.bytes, self.failed) = (0, false);
+        (self.bytes, self.failed, self.remote) = (0, false, Remote::Unused);
         for index in 0..self.active.len() {
             let place = self.active[index];
             let Some(outcome) = self.read(table, request, place, reading).transpose() else {
@@ -112,14 +134,26 @@ impl Attempt {
     ) -> Result<Option<Fetched>, Failure> {
         let item = &request.items[place];
         let wanted = self.wanted(request, item);
+        let remote = Cell::new(self.remote);
         let fetched = table.ask(item.partition, |partition| {
             let slot = self.watched.watch(partition);
             // A follower does not notify its readers of all changes that end its service.
             let leads = partition.leads_in(LeaderEpoch::FIRST);
-            let fetched = match reading(partition, &wanted)? {
-                Some(first) if request.accepts_gaps => {
-                    skip_emptied(partition, wanted, reading, first)
+            let read = |wanted: &ReadRequest| -> Result<Option<Fetched>, PartitionError> {
+                let mut fetched = reading(partition, wanted)?;
+                if let Some(fetched) = fetched.as_mut().filter(|it| it.remote().is_some()) {
+                    let (cache, waker) = (self.cache.as_ref(), slot.waker());
+                    remote_reads::fill(cache, partition, fetched, Purpose::Consumer, &waker)?;
+                    if fetched.remote().is_some() {
+                        remote.set(remote.get().max(Remote::Loading));
+                    } else if fetched.bytes() > 0 {
+                        remote.set(Remote::Served);
+                    }
                 }
+                Ok(fetched)
+            };
+            let fetched = match read(&wanted)? {
+                Some(first) if request.accepts_gaps => skip_emptied(wanted, read, first),
                 first => first,
             };
             Ok(fetched.map(|mut fetched| {
@@ -130,6 +164,7 @@ impl Attempt {
                 fetched
             }))
         });
+        self.remote = remote.get();
         if matches!(self.links[place], Link::Missing)
             && let Some((_, earlier)) = self.watched.name(item.partition, place)
         {
@@ -166,7 +201,13 @@ impl Attempt {
 
     /// Whether the fetch has no reason to wait.
     pub(super) const fn is_final(&self, request: &Request) -> bool {
-        self.failed || self.bytes >= request.bytes_min || request.wait_max.is_zero()
+        let has_enough = self.bytes >= request.bytes_min || request.wait_max.is_zero();
+        self.failed || matches!(self.remote, Remote::Served) || has_enough && !self.awaits_load()
+    }
+
+    /// Whether the fetch has no records, but will have after a load from the store.
+    pub(super) const fn awaits_load(&self) -> bool {
+        self.bytes == 0 && matches!(self.remote, Remote::Loading)
     }
 
     pub(super) fn into_response(self, standing: &StandingFetch) -> Response {
@@ -208,9 +249,8 @@ fn is_idle(item: &Item, fetched: &Fetched) -> bool {
 /// may empty many segments. librdkafka takes each response without records for a record that is too large, and reports an error
 /// from the eleventh on.
 fn skip_emptied(
-    partition: &Partition,
     wanted: ReadRequest,
-    reading: Reading,
+    reading: impl Fn(&ReadRequest) -> Result<Option<Fetched>, PartitionError>,
     mut fetched: Fetched,
 ) -> Option<Fetched> {
     for _ in 0..EMPTIED_READS_MAX {
@@ -218,7 +258,7 @@ fn skip_emptied(
         let Some(offset) = next else { break };
         let wanted = ReadRequest { offset, last_epoch: LeaderEpoch::UNCHECKED, ..wanted };
         // The client gets the error when it fetches from that offset.
-        let Ok(further) = reading(partition, &wanted) else { break };
+        let Ok(further) = reading(&wanted) else { break };
         fetched = further?;
     }
     Some(fetched)

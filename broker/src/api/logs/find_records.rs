@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
-use thalweg_storage::SearchResult;
+use thalweg_storage::{RemotePiece, SearchResult};
 
 use crate::api::{
     Call, Checked, Failure, Guard, Operation, Permit, Services, Started, Verdict, Wait,
 };
-use crate::partition::Search;
+use crate::auth::Identity;
+use crate::partition::{PartitionError, Search};
+use crate::remote_reads;
 
 /// The bytes that one request may read, of the log and its indexes.
 const READ_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -19,7 +21,7 @@ const READ_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// The time for which one request may keep a thread, before other searches get their turn.
 const TIME_MAX: Duration = Duration::from_millis(200);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Request {
     pub(crate) partition: TopicPartition,
     pub(crate) search: Search,
@@ -48,10 +50,15 @@ impl Call for Request {
         // A client with a short timeout must make progress, too.
         let time_max = TIME_MAX.min(context.timeout / 2);
         Started::pending(async move {
-            let shared = Arc::clone(&services);
-            let search = move || self.run(&shared, time_max);
+            let (shared, request) = (Arc::clone(&services), self.clone());
+            let search = move || request.run(&shared, &[], time_max);
             let identity = context.rights.identity();
-            let result = services.searches.run(identity, context.timeout, search).await??;
+            let mut result = services.searches.run(identity, context.timeout, search).await??;
+            // A search makes no progress only at the local start of a tiered partition.
+            if result.resume == result.offsets.end && !result.offsets.is_empty() {
+                self.search.offsets = result.offsets;
+                result = self.run_remote(&services, identity, context.timeout, time_max).await?;
+            }
             // Check the right again, because records may have arrived after a revocation.
             if context.rights.is_restricted() {
                 Guard::new(&services, &context).view().require_by_id(Operation::Read, topic)?;
@@ -62,12 +69,33 @@ impl Call for Request {
 }
 
 impl Request {
-    fn run(&self, services: &Services, time_max: Duration) -> Result<SearchResult, Failure> {
+    async fn run_remote(
+        self,
+        services: &Arc<Services>,
+        identity: &Identity,
+        timeout: Duration,
+        time_max: Duration,
+    ) -> Result<SearchResult, Failure> {
+        let (partition, wanted) = (services.table.get(self.partition)?, self.search.clone());
+        let load = remote_reads::pieces_below(services.cache.as_ref(), &partition, &wanted);
+        let shared = Arc::clone(services);
+        let search = move |pieces: Result<Vec<RemotePiece>, PartitionError>| {
+            self.run(&shared, &pieces?, time_max)
+        };
+        services.searches.run_remote(identity, timeout, load, search).await?
+    }
+
+    fn run(
+        &self,
+        services: &Services,
+        remote: &[RemotePiece],
+        time_max: Duration,
+    ) -> Result<SearchResult, Failure> {
         let deadline = services.clock.now().plus(time_max);
         let goes_on = || services.clock.now() < deadline && !services.stop.is_cancelled();
         let result = services
             .table
-            .ask(self.partition, |partition| partition.search(&self.search, &goes_on))?;
+            .ask(self.partition, |partition| partition.search(&self.search, remote, &goes_on))?;
         let metrics = services.searches.metrics();
         metrics.read_bytes.increment(result.bytes_read);
         metrics.skipped_offsets.increment(result.skipped_offsets);

@@ -1,6 +1,11 @@
 //! Finds offsets by time, or the ends of the log.
 
+use std::sync::Arc;
+
+use futures_util::{StreamExt, stream};
 use thalweg_protocol::{Isolation, LeaderEpoch, TopicPartition};
+use thalweg_remote::Cache;
+use tokio::time::Instant;
 
 use crate::api::call::NO_CLIENTS;
 use crate::api::in_pool::answer_in_turns;
@@ -10,6 +15,10 @@ use crate::api::{
 };
 use crate::base::run_blocking;
 use crate::partition::{Found, OffsetQuery, ReadFrom, Table};
+use crate::remote_reads;
+
+/// The lookups of one request that use the store at once.
+const REMOTE_LOOKUPS_AT_ONCE: usize = 16;
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -51,7 +60,7 @@ impl Call for Request {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
             let known = async {
-                for item in self.items.iter().filter(|item| item.query != OffsetQuery::Earliest) {
+                for item in self.items.iter().filter(|item| item.query.needs_high_watermark()) {
                     if let Ok(partition) = services.table.get(item.partition) {
                         partition.high_watermark_known().await;
                     }
@@ -60,10 +69,16 @@ impl Call for Request {
             // Partitions without a high watermark are refused below, one by one.
             drop(tokio::time::timeout(context.timeout, known).await);
             let find = finder(self.for_lag.unwrap_or(false));
-            let items = answer_in_turns(services, self.items, move |services, items: &[Item]| {
-                items.iter().map(|item| (item.partition, find(&services.table, item))).collect()
-            });
-            Ok(Response { items: items.await })
+            let answer = move |services: &Services, items: &[Item]| -> Vec<_> {
+                let cache = services.cache.as_ref();
+                items.iter().map(|item| (*item, find(&services.table, cache, item))).collect()
+            };
+            let local = answer_in_turns(Arc::clone(&services), self.items, answer).await;
+            let (services, began) = (&*services, Instant::now());
+            let items = stream::iter(local)
+                .map(|(item, local)| complete(services, item, local, began))
+                .buffered(REMOTE_LOOKUPS_AT_ONCE);
+            Ok(Response { items: items.collect().await })
         })
     }
 
@@ -73,8 +88,9 @@ impl Call for Request {
             return Started::not_authorized(NO_CLIENTS.to_owned());
         };
         let (table, find) = (session.table(), finder(self.for_lag.unwrap_or(true)));
+        let cache = session.cache();
         let find_all = move || {
-            let found = |item: &Item| (item.partition, find(&table, item));
+            let found = |item: &Item| (item.partition, find(&table, cache.as_ref(), item));
             Ok(Response { items: self.items.iter().map(found).collect() })
         };
         Started::pending(run_blocking(find_all))
@@ -89,8 +105,29 @@ impl Request {
     }
 }
 
-fn finder(for_lag: bool) -> fn(&Table, &Item) -> Result<Found, Failure> {
-    if for_lag { find_for_lag } else { find }
+/// Continues a lookup by time in the store.
+async fn complete(
+    services: &Services,
+    item: Item,
+    local: Result<Found, Failure>,
+    began: Instant,
+) -> (TopicPartition, Result<Found, Failure>) {
+    let found = match (local, services.table.get(item.partition)) {
+        (Ok(local), Ok(partition)) => {
+            let (cache, query) = (services.cache.as_ref(), (item.query, item.isolation));
+            let found = remote_reads::find_offset(cache, &partition, query, local, began);
+            found.await.map_err(Failure::from)
+        }
+        (Ok(_), Err(error)) => Err(error.into()),
+        (failed, _) => failed,
+    };
+    (item.partition, found)
+}
+
+type Finder = fn(&Table, Option<&Cache>, &Item) -> Result<Found, Failure>;
+
+fn finder(for_lag: bool) -> Finder {
+    if for_lag { find_for_lag } else { |table, _, item| find(table, item) }
 }
 
 fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
@@ -100,10 +137,11 @@ fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
     })?)
 }
 
-fn find_for_lag(table: &Table, item: &Item) -> Result<Found, Failure> {
+fn find_for_lag(table: &Table, cache: Option<&Cache>, item: &Item) -> Result<Found, Failure> {
     let found = find(table, item)?;
     if item.query != OffsetQuery::Latest {
         return Ok(found);
     }
-    Ok(Found { offset: table.get(item.partition)?.records_end(found.offset), ..found })
+    let partition = table.get(item.partition)?;
+    Ok(Found { offset: remote_reads::records_end(cache, &partition, found.offset), ..found })
 }

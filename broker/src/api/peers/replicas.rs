@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use thalweg_protocol::{BrokerId, ErrorCode};
+use thalweg_remote::Cache;
 use thalweg_storage::Read;
 use tokio_util::sync::CancellationToken;
 
@@ -62,6 +63,10 @@ impl ReplicaServer {
 }
 
 impl FollowerSession {
+    pub(crate) fn cache(&self) -> Option<Cache> {
+        self.server.coordinator.as_ref()?.cache().cloned()
+    }
+
     pub(in crate::api) fn table(&self) -> Arc<Table> {
         Arc::clone(&self.server.table)
     }

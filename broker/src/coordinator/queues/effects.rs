@@ -3,28 +3,45 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use thalweg_groups::{QueueCall, QueueReply};
 use thalweg_protocol::batch::UNCOMPRESSED_BYTES_MAX;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{
-    BrokerId, ErrorCode, Isolation, Offset, TimestampMs, TopicName, TopicPartition,
+    AbortedTransaction, BrokerId, ErrorCode, Isolation, Offset, TimestampMs, TopicName,
+    TopicPartition,
 };
 use thalweg_queues::{Chunk, Letter, Letters, Read, ShareId};
+use thalweg_remote::Purpose;
 use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
 
-use super::logs::{api_error, read_for_queue};
+use super::logs::{QueueRead, api_error, batches_of, read_for_queue};
 use crate::base::ReadPool;
 use crate::coordinator::calls::Calls;
 use crate::coordinator::error::CoordinatorError;
 use crate::coordinator::messages::{ShardCall, ShardReply};
 use crate::coordinator::shard_options::ShardOptions;
-use crate::partition::{OffsetQuery, ReadFrom};
+use crate::partition::{Fetched, OffsetQuery, ReadFrom};
+use crate::remote_reads;
 
 /// The time for one attempt of a call.
 const CALL_MAX: Duration = Duration::from_secs(5);
 
+/// The time for which a read waits for the store. The load continues, while the share partition reads local records.
+const LOAD_WAIT: Duration = Duration::from_millis(100);
+
 /// The size up to which any thread of the pool decompresses a batch. Larger batches take turns.
 const SMALL_BYTES_MAX: usize = 2 * 1024 * 1024;
+
+/// Batches with their aborted transactions.
+type Undecoded = (Bytes, Vec<AbortedTransaction>);
+
+/// The state of a read after its first turn in the pool.
+enum Begun {
+    Decoded(Result<Chunk, Undecoded>),
+    Remote(Fetched),
+}
 
 #[derive(Debug)]
 pub(super) struct Executor {
@@ -53,12 +70,26 @@ impl Executor {
 
     pub(super) async fn read(&self, id: ShareId, read: Read) -> Result<Chunk, ApiError> {
         let (table, from) = (Arc::clone(&self.options().table), read.from);
-        let read = move || {
-            let (batches, aborted) = read_for_queue(&table, id, read)?;
+        let decode_small = move |(batches, aborted): Undecoded| {
             let small = Chunk::decode(from, batches.clone(), &aborted, SMALL_BYTES_MAX);
-            Ok::<_, ApiError>(small.map_err(|_| (batches, aborted)))
+            small.map_err(|_| (batches, aborted))
         };
-        let (batches, aborted) = match self.reads.run(read).await? {
+        let read = move || {
+            read_for_queue(&table, id, read).map(|read| match read {
+                QueueRead::Local(batches, aborted) => {
+                    Begun::Decoded(decode_small((batches, aborted)))
+                }
+                QueueRead::Remote(fetched) => Begun::Remote(fetched),
+            })
+        };
+        let small = match self.reads.run(read).await? {
+            Begun::Decoded(small) => small,
+            Begun::Remote(fetched) => {
+                let loaded = self.load(id.at, fetched).await?;
+                self.reads.run(move || decode_small(loaded)).await
+            }
+        };
+        let (batches, aborted) = match small {
             Ok(chunk) => return Ok(chunk),
             Err(undecoded) => undecoded,
         };
@@ -70,20 +101,34 @@ impl Executor {
         })
     }
 
+    /// Fails with `TimedOut` while the load from the store is under way.
+    async fn load(&self, at: TopicPartition, mut fetched: Fetched) -> Result<Undecoded, ApiError> {
+        let (cache, failed) = (self.options().cache.as_ref(), |error| api_error(&error));
+        let partition = self.options().table.get(at).map_err(failed)?;
+        let fill = remote_reads::fill_waiting(cache, &partition, &mut fetched, Purpose::Queue);
+        let loading = |_| ApiError::new(ErrorCode::TimedOut, "the records are being loaded");
+        timeout(LOAD_WAIT, fill).await.map_err(loading)?.map_err(failed)?;
+        batches_of(&partition, fetched).map_err(failed)
+    }
+
     /// The offset of the first record with this time or a later one.
     pub(super) async fn find(
         &self,
         id: ShareId,
         time: TimestampMs,
     ) -> Result<Option<Offset>, ApiError> {
-        let table = Arc::clone(&self.options().table);
+        let (table, failed) = (Arc::clone(&self.options().table), |error| api_error(&error));
+        let (query, isolation) = (OffsetQuery::AtOrAfter(time), Isolation::ReadUncommitted);
         let find = move || {
-            let (query, isolation) = (OffsetQuery::AtOrAfter(time), Isolation::ReadUncommitted);
             table.ask(id.at, |it| {
-                it.find_offset(query, ReadFrom::Leader, isolation, id.leader_epoch)
+                let local = it.find_offset(query, ReadFrom::Leader, isolation, id.leader_epoch)?;
+                Ok((Arc::clone(it), local))
             })
         };
-        let found = self.reads.run(find).await.map_err(|error| api_error(&error))?;
+        let (partition, local) = self.reads.run(find).await.map_err(failed)?;
+        let (cache, now) = (self.options().cache.as_ref(), Instant::now());
+        let found = remote_reads::find_offset(cache, &partition, (query, isolation), local, now);
+        let found = found.await.map_err(failed)?;
         Ok(Some(found.offset).filter(|offset| *offset != Offset::NONE))
     }
 

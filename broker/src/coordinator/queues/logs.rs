@@ -10,7 +10,7 @@ use thalweg_protocol::{
 use thalweg_queues::{LogFacts, Logs, Read, ShareId};
 
 use crate::cluster::Image;
-use crate::partition::{Partition, PartitionError, ReadFrom, ReadRequest, Table};
+use crate::partition::{Fetched, Partition, PartitionError, ReadFrom, ReadRequest, Table};
 
 pub struct LedLogs<'a> {
     pub table: &'a Table,
@@ -20,15 +20,26 @@ pub struct LedLogs<'a> {
 
 impl Logs for LedLogs<'_> {
     fn facts(&self, at: TopicPartition) -> Result<LogFacts, ApiError> {
-        let leader_epoch =
-            self.image.partition(at).map_or(LeaderEpoch::FIRST, |it| it.leader_epoch);
+        let entry = self.image.partition(at);
+        let leader_epoch = entry.map_or(LeaderEpoch::FIRST, |it| it.leader_epoch);
+        let unclean_epoch = entry.map_or(LeaderEpoch::UNCHECKED, |it| it.unclean_epoch);
         let facts = |partition: &Arc<Partition>| {
             // Read first: the high watermark only rises once it is known.
             let knows_high_watermark = partition.knows_high_watermark();
+            // Read before the log start, so that it is never the higher of both in a partition without tiering.
+            let local_start = partition.reader().local_start();
             let log_end = partition.reader().log_end();
             let empty = partition.fetch(&read_request(leader_epoch, self.isolation, log_end, 0))?;
             let (log_start, readable_end) = (empty.log_start, empty.readable_end());
-            Ok(LogFacts { leader_epoch, log_start, readable_end, knows_high_watermark, log_end })
+            Ok(LogFacts {
+                leader_epoch,
+                unclean_epoch,
+                log_start,
+                local_start,
+                readable_end,
+                knows_high_watermark,
+                log_end,
+            })
         };
         let facts = self.table.ask(at, facts).map_err(|error| api_error(&error))?;
         // A queue on its own shard would read its saves for ever.
@@ -56,21 +67,37 @@ impl Logs for LedLogs<'_> {
     }
 }
 
-/// The batches for a read of a queue, with their aborted transactions. May wait for the disk.
-pub fn read_for_queue(
-    table: &Table,
-    id: ShareId,
-    read: Read,
-) -> Result<(Bytes, Vec<AbortedTransaction>), ApiError> {
+/// The result of a read of a queue.
+#[derive(Debug)]
+pub enum QueueRead {
+    /// The batches, with their aborted transactions.
+    Local(Bytes, Vec<AbortedTransaction>),
+    /// A result that the store must [fill](Fetched::fill).
+    Remote(Fetched),
+}
+
+/// May wait for the disk.
+pub fn read_for_queue(table: &Table, id: ShareId, read: Read) -> Result<QueueRead, ApiError> {
     let request = read_request(id.leader_epoch, read.isolation, read.from, read.bytes_max);
     let copy = |partition: &Arc<Partition>| {
-        let mut fetched = partition.fetch(&request)?;
-        let aborted = std::mem::take(&mut fetched.aborted);
-        // The records lie in a map, which only the kernel may touch.
-        let failed = |error| PartitionError::Read { name: partition.to_string(), error };
-        Ok((fetched.into_records().to_bytes().map_err(failed)?, aborted))
+        let fetched = partition.fetch(&request)?;
+        if fetched.remote().is_some() {
+            return Ok(QueueRead::Remote(fetched));
+        }
+        let (batches, aborted) = batches_of(partition, fetched)?;
+        Ok(QueueRead::Local(batches, aborted))
     };
     table.ask(id.at, copy).map_err(|error| api_error(&error))
+}
+
+pub(super) fn batches_of(
+    partition: &Partition,
+    mut fetched: Fetched,
+) -> Result<(Bytes, Vec<AbortedTransaction>), PartitionError> {
+    let aborted = std::mem::take(&mut fetched.aborted);
+    // Local records lie in a map, which only the kernel may touch.
+    let failed = |error| PartitionError::Read { name: partition.to_string(), error };
+    Ok((fetched.into_records().to_bytes().map_err(failed)?, aborted))
 }
 
 /// A request without bytes reads nothing, and so never waits for the disk.

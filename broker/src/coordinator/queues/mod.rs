@@ -9,4 +9,4 @@ mod logs;
 mod worker;
 
 pub(crate) use handle::{Acquired, Queues};
-pub use logs::{LedLogs, read_for_queue};
+pub use logs::{LedLogs, QueueRead, read_for_queue};

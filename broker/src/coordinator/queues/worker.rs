@@ -12,7 +12,7 @@ use thalweg_foundation::MutexExt;
 use thalweg_foundation::invariants::Violation;
 use thalweg_groups::QueueReply;
 use thalweg_protocol::native::ApiError;
-use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use thalweg_queues::{
     Chunk, Delivery, Effect, Limits, Member, Queue, QueueContext, Request, RequestId, Response,
     ShareId,
@@ -207,7 +207,15 @@ impl Worker {
     fn complete(&mut self, result: Done, context: &QueueContext<'_>) {
         match result {
             Done::Call(reply) => self.queue.on_reply(reply, context),
-            Done::Read(id, chunk) => self.queue.on_read(id, chunk, context),
+            Done::Read(id, chunk) => {
+                if let Err(error) = &chunk
+                    && error.code == ErrorCode::StorageOffline
+                    && self.may_warn(context.now)
+                {
+                    tracing::warn!(queue = self.group, %error, "cannot read records of a queue; retrying");
+                }
+                self.queue.on_read(id, chunk, context);
+            }
             Done::Find(id, found) => self.queue.on_found(id, found),
             Done::Letters(id, written) => {
                 if let Err(error) = &written {

@@ -61,10 +61,12 @@ impl Translate for ListOffsetsRequest {
 fn query(timestamp: i64) -> OffsetQuery {
     match timestamp {
         -1 => OffsetQuery::Latest,
-        // The start of the log, and of its part on this broker's disks, which has all records.
-        -2 | -4 => OffsetQuery::Earliest,
+        -2 => OffsetQuery::Earliest,
         -3 => OffsetQuery::MaxTimestamp,
-        // No record is in tiered storage: the response for a time after the last record is also the one for these.
+        -4 => OffsetQuery::LocalStart,
+        -5 => OffsetQuery::LastRemote,
+        -6 => OffsetQuery::RemoteEnd,
+        // The others get the response for a time after the last record.
         ..0 => OffsetQuery::AtOrAfter(TimestampMs::new(i64::MAX)),
         time => OffsetQuery::AtOrAfter(TimestampMs::new(time)),
     }

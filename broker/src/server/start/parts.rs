@@ -131,6 +131,7 @@ impl Parts {
     /// Starts the coordinator of the groups and transactions whose shards this broker leads.
     pub(super) fn coordinate(&self, lease: &Arc<Heartbeats>) -> Coordinator {
         Coordinator::start(CoordinatorOptions {
+            cache: self.cache.clone(),
             config: Arc::clone(&self.listening.config),
             table: Arc::clone(&self.table),
             metadata: self.membership.metadata.clone(),

@@ -26,5 +26,5 @@ mod verify;
 
 pub(crate) use collect::Keys;
 pub use indexer::{KeyIndexOptions, KeyIndexStep};
-pub use request::{SearchRequest, SearchResult};
+pub use request::{RemotePiece, SearchRequest, SearchResult};
 pub use verify::{RunVerdict, verify_key_run};

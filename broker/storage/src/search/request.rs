@@ -6,7 +6,17 @@ use thalweg_protocol::Offset;
 use thalweg_protocol::batch::Record;
 use thalweg_protocol::filter::RecordFilter;
 
+use crate::read::Read;
 use crate::segment::BadRange;
+
+/// A part of the store's records. It reaches from its offset up to the offsets that were searched before.
+#[derive(Clone, Debug)]
+pub enum RemotePiece {
+    Batches(Offset, Read),
+    /// The key index has ruled out a match.
+    Skipped(Offset),
+    Damaged(Offset),
+}
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -22,6 +32,11 @@ pub struct SearchRequest<'a> {
     pub hit_bytes_max: usize,
     /// The search stops after the read that reaches this size.
     pub read_bytes_max: u64,
+    /// The log start of a tiered partition. The offsets from there to the local start remain to be searched, unless
+    /// `remote` has them.
+    pub remote_start: Option<Offset>,
+    /// The records below the end of `offsets`, newest first, if that end is not above the local start.
+    pub remote: &'a [RemotePiece],
 }
 
 impl<'a> SearchRequest<'a> {
@@ -35,6 +50,8 @@ impl<'a> SearchRequest<'a> {
             hits_max: usize::MAX,
             hit_bytes_max: usize::MAX,
             read_bytes_max: u64::MAX,
+            remote_start: None,
+            remote: &[],
         }
     }
 }

@@ -8,7 +8,7 @@ use thalweg_protocol::batch::{
 };
 
 use super::index_file::IndexFile;
-use super::request::{SearchRequest, SearchResult};
+use super::request::{RemotePiece, SearchRequest, SearchResult};
 use crate::error::ReadError;
 use crate::read::{LogReader, Read};
 use crate::segment::{BadRange, Segment};
@@ -21,8 +21,8 @@ const READ_ATTEMPTS: usize = 3;
 
 impl LogReader {
     /// Finds the records that match a filter, newest first, until a limit is reached or `goes_on` returns false. Always
-    /// makes progress, so a caller can repeat the search for the remaining offsets. Never returns markers. Blocks on the
-    /// disk.
+    /// makes progress above the local start, so a caller can repeat the search for the remaining offsets. Never returns
+    /// markers. Blocks on the disk.
     ///
     /// Damage is part of the result. [`ReadError::OutOfRange`] means that the log has lost its end meanwhile, or that a
     /// segment was replaced during each attempt to read it.
@@ -36,7 +36,8 @@ impl LogReader {
             readable_end = self.last_stable_offset(readable_end);
         }
         let end = request.offsets.end.min(readable_end);
-        let start = request.offsets.start.max(self.local_start()).min(end);
+        let log_start = request.remote_start.unwrap_or_else(|| self.local_start());
+        let start = request.offsets.start.max(log_start).min(end);
         let result = SearchResult {
             offsets: start..end,
             resume: end,
@@ -57,6 +58,7 @@ impl LogReader {
             scratch: Scratch::new(),
         };
         searcher.search_log()?;
+        searcher.search_remote();
         Ok(searcher.result)
     }
 }
@@ -94,11 +96,32 @@ impl Searcher<'_> {
                 None => self.scan(floor)?,
             }
         }
-        if self.result.resume <= self.reader.local_start() {
+        if self.request.remote_start.is_none() && self.result.resume <= self.reader.local_start() {
             // The remaining records were deleted meanwhile.
             self.result.resume = start;
         }
         Ok(())
+    }
+
+    fn search_remote(&mut self) {
+        let (request, start) = (self.request, self.result.offsets.start);
+        for piece in request.remote {
+            let (RemotePiece::Batches(from, _)
+            | RemotePiece::Skipped(from)
+            | RemotePiece::Damaged(from)) = piece;
+            let from = start.max(*from);
+            if self.is_stopped || from >= self.result.resume {
+                continue;
+            }
+            match piece {
+                RemotePiece::Batches(_, read) => {
+                    self.result.bytes_read += read.bytes().len() as u64;
+                    self.examine(read, from);
+                }
+                RemotePiece::Skipped(_) => self.skip_to(from),
+                RemotePiece::Damaged(_) => self.report_damage(from, self.result.resume),
+            }
+        }
     }
 
     /// `lowest`, or the log start if that is higher; `None` if the search has arrived there or has to stop.
@@ -224,6 +247,7 @@ impl Searcher<'_> {
     fn examine(&mut self, read: &Read, floor: Offset) {
         let mut filter = AbortFilter::new(read.aborted().iter().copied());
         let batches = BatchReader::new(read.bytes().clone()).map_while(Result::ok);
+        let batches = batches.take_while(|it| it.header.base_offset < self.result.resume);
         let batches: Vec<_> = batches.map(|it| (filter.admits(&it.header), it)).collect();
         for (is_admitted, batch) in batches.iter().rev() {
             let from = floor.max(batch.header.base_offset);

@@ -152,6 +152,7 @@ impl OneShard {
         table.insert(Arc::clone(&opened.partition));
 
         let coordinator = Coordinator::start(CoordinatorOptions {
+            cache: None,
             config,
             table,
             metadata: metadata.clone(),
@@ -192,6 +193,7 @@ impl OneShard {
         let config = BrokerConfig { node_id: Some(BrokerId::new(2)), ..BrokerConfig::default() };
         let metrics = Metrics::new(&config);
         Coordinator::start(CoordinatorOptions {
+            cache: None,
             table: Arc::new(Table::new(config.broker_id(), Vec::new())),
             config: Arc::new(config),
             metadata: self.metadata.clone(),

@@ -6,8 +6,9 @@ use std::sync::atomic::Ordering;
 
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::{LeaderEpoch, Offset};
-use thalweg_storage::Head;
+use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_storage::object::BlockRead;
+use thalweg_storage::{Head, ReadError};
 
 use super::Partition;
 use crate::error::PartitionError;
@@ -21,7 +22,59 @@ pub(crate) struct DeletionBounds {
     pub(crate) retention_end: Offset,
 }
 
+/// A read that only the store can serve.
+#[derive(Clone, Copy, Debug)]
+pub struct RemoteRead {
+    pub partition: TopicPartition,
+    /// Its objects have the first offset of `read`.
+    pub head: Head,
+    pub leader_epoch: LeaderEpoch,
+    pub read: BlockRead,
+    /// The next offset that the disk has.
+    local_next: Offset,
+}
+
 impl Partition {
+    /// Turns to the store after `read` has failed on the disk with `error`. Only the head decides that an offset is out of
+    /// range. It is read after the failure, so it has all records that local retention has deleted.
+    pub(crate) fn remote_read(
+        &self,
+        read: BlockRead,
+        error: ReadError,
+    ) -> Result<RemoteRead, PartitionError> {
+        let offset = read.from;
+        let Some(head) = self.head() else { return Err(self.read_failed(error)) };
+        let (local_next, is_deleted) = match error {
+            ReadError::OutOfRange { log_start, .. } if offset < log_start => (log_start, true),
+            ReadError::Corrupt { next_good, .. } if offset < head.remote_end => (next_good, false),
+            error => return Err(self.read_failed(error)),
+        };
+        // The head of a follower may be older than its local start.
+        let leader_epoch = self.check_leads(LeaderEpoch::UNCHECKED)?;
+        if offset < head.log_start {
+            return Err(self.out_of_range(offset));
+        }
+        if is_deleted && offset >= head.remote_end {
+            // The disk has lost these records before their upload. A lost range will take their place in the store.
+            let (path, next_good) = (self.reader.folder().to_owned(), local_next);
+            return Err(self.read_failed(ReadError::Corrupt {
+                path,
+                from: offset,
+                next_good,
+                is_lost: true,
+            }));
+        }
+        Ok(RemoteRead { partition: self.at(), head, leader_epoch, read, local_next })
+    }
+
+    /// The error for a read that has failed in the store. A reader that skips a damaged object continues on the disk.
+    pub fn remote_failed(&self, read: &RemoteRead, mut error: ReadError) -> PartitionError {
+        if let ReadError::Corrupt { next_good, .. } = &mut error {
+            *next_good = read.local_next.min(*next_good);
+        }
+        self.read_failed(error)
+    }
+
     /// `None` without tiering, and until the first leader has created the head.
     pub fn head(&self) -> Option<Head> {
         *self.head.locked()
