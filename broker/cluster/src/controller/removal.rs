@@ -110,7 +110,12 @@ fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Re
         if is_last_copy(partition, removed)
             && let Some(leader) = heir(&image, partition, removed, successor.as_ref())
         {
-            draft.lead_uncleanly(leader);
+            if image.tiering().is_awaiting(topic.id) {
+                // The store may have records at the offsets that a leader would assign now.
+                draft.compare_again(1);
+            } else {
+                draft.lead_uncleanly(leader);
+            }
         }
         election::elect(&image, &mut draft);
         records.extend(draft.finish());
