@@ -1,6 +1,7 @@
 //! Executes the steps of [`Uploads`], and reports whether this broker can use the store.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 use thalweg_remote::Objects;
@@ -14,6 +15,9 @@ use crate::tiering::catalogs::newest_catalog;
 use crate::tiering::led::led_partitions;
 use crate::tiering::report::StoreState;
 use crate::tiering::uploads::{Job, UploadFacts, UploadOptions, UploadStep, Uploads};
+
+/// The time for the controller to respond before an unknown catalog is reported. The next check tries again.
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The result of a step.
 enum Done {
@@ -133,8 +137,19 @@ async fn check(options: &TieringOptions) -> Option<Ownership> {
         Ownership::Missing => StoreState::Unusable(StoreProblem::NoCatalog),
         Ownership::Foreign => StoreState::Unusable(StoreProblem::UnknownCatalog),
     };
-    publish(options, state, None).await;
+    // A broker that is cut off does not know the catalogs that its own cluster has written meanwhile.
+    if ownership != Ownership::Foreign || reaches_controller(options).await {
+        publish(options, state, None).await;
+    }
     Some(ownership)
+}
+
+/// Repeats this broker's last report, which changes nothing.
+async fn reaches_controller(options: &TieringOptions) -> bool {
+    let broker = options.table.me();
+    let problem = options.metadata.image().tiering().problems().get(&broker).copied();
+    let request = ControllerRequest::ReportStore { broker, problem };
+    Box::pin(options.metadata.submit(request, CONTACT_TIMEOUT)).await.is_ok()
 }
 
 /// Shows the result of a check. Only a result that two checks in a row have found raises an alarm: a single one may be due to
