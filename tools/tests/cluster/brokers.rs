@@ -219,6 +219,10 @@ impl Cluster {
         self.network.set(place, Some(backend));
     }
 
+    pub fn settings(&self) -> impl Iterator<Item = &str> {
+        self.settings.iter().map(String::as_str)
+    }
+
     pub fn shim(&self, place: usize) -> &Shim {
         &self.shims[place]
     }

@@ -3,7 +3,7 @@
 //! - `commands`: A single `thalweg produce` and a single `thalweg consume --group` continue while three leaders are killed,
 //!   each with a batch in flight: every line arrives once, and in order per key.
 //! - `chaos`: Faults of every kind hit the controller and leaders. A checker judges all that producers, consumers, a group,
-//!   transactional copiers and the workers of a queue have seen.
+//!   transactional copiers and the workers of a queue have seen. Most topics are tiered, and their store fails, too.
 //! - `checking`: `cluster check` and `/can-stop` refuse a stop that the cluster cannot afford. `cluster status` and `top` name
 //!   dead and sick brokers without waiting for them.
 //! - `leaders`: Leaders are killed, paused and isolated under load. No acknowledged record is lost, duplicated or reordered, in
@@ -28,6 +28,8 @@
 //!   load from both protocols.
 //! - `kubernetes`: The pods of the Helm chart run in network namespaces. They are updated, lost and scaled under load.
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
+//! - `tiering`: Tiered topics keep their history through elections, moves, a recovery and a full disk, and leave no needless
+//!   object in the store.
 //! - `upgrade`: Brokers of this and of the earlier release run in one cluster, and can be downgraded until the metadata version
 //!   is raised. A cluster goes from open to enforced without a failed send.
 //! - `failover`: Writes continue after each of these faults; prints how soon.
@@ -70,4 +72,5 @@ mod readers;
 mod removal;
 mod sick;
 mod stored;
+mod tiering;
 mod upgrade;

@@ -59,13 +59,16 @@ impl Flip {
         Some(Self { partition, offset: batch.offset, byte, folder, original })
     }
 
-    /// Whether the replica has the original batch again.
+    /// Whether the replica has the original batch again, or its local retention has deleted the batch.
     pub fn is_repaired(&self) -> bool {
         let has_original = |content: &[u8]| {
             let is_original = |it: Batch| content[it.position..][..it.bytes] == self.original;
             batches(0, content).into_iter().any(is_original)
         };
-        segments(&self.folder).iter().any(|(_, content)| has_original(content))
+        let segments = segments(&self.folder);
+        let first = segments.first().and_then(|(path, _)| path.file_stem()?.to_str());
+        let local_start = first.and_then(|name| name.parse::<i64>().ok());
+        local_start > Some(self.offset) || segments.iter().any(|(_, it)| has_original(it))
     }
 }
 

@@ -25,7 +25,9 @@ impl Guest {
     pub async fn join(cluster: &Cluster) -> Self {
         let (folder, admin) = (tempfile::tempdir().unwrap(), cluster.client().admin());
         let join = format!("join={}", cluster.addresses());
-        let broker = Broker::start_set(&folder.path().join("guest"), &[&join], &[]);
+        let store = cluster.settings().filter(|it| it.starts_with("tiering."));
+        let settings: Vec<_> = store.chain([join.as_str()]).collect();
+        let broker = Broker::start_set(&folder.path().join("guest"), &settings, &[]);
         let id = until_async("the guest is registered", async || {
             let brokers = admin.describe_cluster().await.ok()?.brokers;
             let is_guest =

@@ -1,5 +1,6 @@
 //! Faults of every kind hit three brokers while producers, consumers, a group, transactional copiers and the workers of a
-//! queue run. All that the clients see goes into a history, which `thalweg_test::history` judges at the end.
+//! queue run. All that the clients see goes into a history, which `thalweg_test::history` judges at the end. Most
+//! topics are tiered, and their store has faults of its own.
 //!
 //! `SEED` chooses the faults, their order, their length and the brokers. The run ends after `MINUTES`, or after `N` faults;
 //! without either, after one fault of each kind. The first fault of each kind hits the controller, because a run in which one
@@ -16,11 +17,13 @@ mod guest;
 mod member;
 mod progress;
 pub mod readers;
+mod store;
 mod tally;
 pub mod verdict;
 mod workers;
 pub mod writers;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
@@ -30,10 +33,12 @@ use thalweg_test::history::{Journal, TopicPartition};
 use tokio::time::Instant;
 
 use crate::brokers::{BROKERS, Cluster, lead};
+use crate::tiering::bucket::Bucket;
 use copiers::Copiers;
 use disks::Disks;
 use faults::{Chaos, Plan, Target};
 use readers::Readers;
+use store::Store;
 use tally::Tally;
 use verdict::Verdict;
 use workers::Workers;
@@ -102,6 +107,8 @@ async fn clients_see_no_anomaly() {
     let disks = Disks::create();
     // Each broker fails again and again, and is soon in quarantine for 30 times this time.
     let settings = ["storage.free_bytes_min=4MiB", "quarantine_ms=100", "initial_balance=on"];
+    let bucket = Arc::new(Bucket::start());
+    let settings = bucket.settings(&[&settings[..], &store::SETTINGS].concat());
     let folders = disks.as_ref().map(Disks::folders);
     let mut cluster = Cluster::start_with_shims(folders.as_deref(), &settings);
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
@@ -114,11 +121,15 @@ async fn clients_see_no_anomaly() {
     let copiers = Copiers::start(&client, &journal).await;
     // A generator of its own, so that a seed keeps its faults.
     let workers = Workers::start(&client, Rng::with_seed(seed)).await;
+    let tiered = TOPICS[usize::from(seed.is_multiple_of(2))];
+    let store =
+        Store::start(Arc::clone(&bucket), (&client, &journal), tiered, Rng::with_seed(seed)).await;
     writers.go_on().await;
 
     let mut chaos = Chaos::new(&mut cluster, disks.as_ref(), &writers, &journal);
     let tally = run(&mut chaos, &journal, &mut random).await;
 
+    let store_table = store.finish(&client).await;
     chaos.until_healthy(None).await;
     let sent = writers.finish().await;
     readers.finish(&client).await;
@@ -131,7 +142,7 @@ async fn clients_see_no_anomaly() {
     }
     journal.check_troubles();
     cluster.stop();
-    say(&format!("{}\n{sent}", tally.table()));
+    say(&format!("{}\n{store_table}{sent}", tally.table()));
     assert_eq!(verdict.anomalies(), 0, "anomalies with SEED={seed}");
     tally.check();
 }

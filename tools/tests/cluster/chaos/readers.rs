@@ -67,7 +67,7 @@ fn begin(journal: &Journal, topics: &'static [&'static str]) -> Reader {
 }
 
 /// Adds a batch to the history.
-fn add(journal: &Journal, reader: Reader, batch: Result<ConsumedBatch, ConsumeError>) {
+pub fn add(journal: &Journal, reader: Reader, batch: Result<ConsumedBatch, ConsumeError>) {
     let batch = match batch {
         Ok(batch) => batch,
         // The consumer tries again.

@@ -22,7 +22,7 @@ use super::PARTITIONS;
 use super::copiers::{start_instance, until_stable};
 use super::readers::{catch_up, from_start};
 
-const JOBS: &str = "jobs";
+pub const JOBS: &str = "jobs";
 const LETTERS: &str = "letters";
 const GROUP: &str = "mailers";
 const PRODUCER: &str = "scheduler";

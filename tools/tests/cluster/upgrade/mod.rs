@@ -9,13 +9,16 @@ mod raising;
 mod rolling;
 mod securing;
 mod starts;
+mod tiering;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
 use thalweg_broker::cluster::{OPERATIONS_SINCE, QUORUM_SINCE};
-use thalweg_harness::{Broker, Ran, program};
+use thalweg_harness::{Broker, Ran, program, until};
+
+use crate::brokers::{BROKERS, Cluster, in_sync, voters};
 
 /// The metadata version of this build.
 const NEW_VERSION: u16 = thalweg_broker::cluster::METADATA_VERSION;
@@ -68,4 +71,25 @@ fn old_has_operations() -> bool {
 /// The metadata version in the output of [`STATUS`].
 fn version(status: Ran) -> u16 {
     u16::try_from(status.good().json()["metadata_version"].as_u64().unwrap()).unwrap()
+}
+
+/// Restarts a broker with this binary, or with the built binary, and waits until its replicas of these topics are in sync.
+async fn restart(cluster: &mut Cluster, place: usize, program: Option<&Path>, topics: &[&str]) {
+    cluster.stop_one(place);
+    cluster.install(place, program);
+    cluster.start_one(place);
+    let admin = cluster.client().admin();
+    voters(&admin).await;
+    for topic in topics {
+        in_sync(&admin, topic).await;
+    }
+}
+
+/// Raises the metadata version, and waits until each broker knows it.
+async fn raise_version(cluster: &mut Cluster) {
+    until("the version is raised", || cluster.run(UPGRADE).code == 0).await;
+    for place in 0..BROKERS {
+        let broker = cluster.broker(place);
+        until("each broker knows", || version(broker.run(STATUS)) == NEW_VERSION).await;
+    }
 }

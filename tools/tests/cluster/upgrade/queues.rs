@@ -1,18 +1,18 @@
 //! A queue is refused below metadata version 5, and starts after the version is raised.
 
-use std::path::Path;
 use std::time::Duration;
 
 use thalweg_client::{
     Acknowledgement, Client, CommitOffset, Delivery, ErrorCode, NewQueue, NewTopic, Queue, Record,
     Verdict,
 };
-use thalweg_harness::{DEADLINE, program, run, until, until_async};
+use thalweg_harness::{DEADLINE, program, run, until_async};
 
-use super::{NEW_VERSION, STATUS, UPGRADE, old_program, version};
+use super::{old_program, raise_version, restart};
 use crate::brokers::{BROKERS, Cluster, in_sync, voters};
 
 const TOPIC: &str = "jobs";
+const TOPICS: [&str; 2] = [TOPIC, "__consumer_offsets"];
 const GROUP: &str = "mailers";
 
 fn plain_queue() -> NewQueue {
@@ -23,18 +23,6 @@ fn ordered_queue() -> NewQueue {
     plain_queue()
         .setting("share.ordering", "key")
         .setting("share.record.lock.duration.ms", "600000")
-}
-
-/// Restarts a broker with this binary, or with the built binary.
-async fn restart(cluster: &mut Cluster, place: usize, program: Option<&Path>) {
-    cluster.stop_one(place);
-    cluster.install(place, program);
-    cluster.start_one(place);
-    let admin = cluster.client().admin();
-    voters(&admin).await;
-    for topic in [TOPIC, "__consumer_offsets"] {
-        in_sync(&admin, topic).await;
-    }
 }
 
 /// The settings and the kind of the group are separate records, and each must be refused.
@@ -76,19 +64,15 @@ async fn queue_starts_after_the_version_is_raised() {
     admin.commit_group_offsets(GROUP, [CommitOffset::new(TOPIC, 0, 1)]).await.unwrap();
 
     for place in 0..BROKERS {
-        restart(&mut cluster, place, None).await;
+        restart(&mut cluster, place, None, &TOPICS).await;
     }
     assert_refused(&cluster.client()).await;
     // The refused requests have written nothing that the earlier release cannot read.
-    restart(&mut cluster, 0, Some(&old)).await;
+    restart(&mut cluster, 0, Some(&old), &TOPICS).await;
     assert!(cluster.client().admin().create_queue(ordered_queue()).await.is_err());
-    restart(&mut cluster, 0, None).await;
+    restart(&mut cluster, 0, None, &TOPICS).await;
 
-    until("the version is raised", || cluster.run(UPGRADE).code == 0).await;
-    for place in 0..BROKERS {
-        let broker = cluster.broker(place);
-        until("each broker knows", || version(broker.run(STATUS)) == NEW_VERSION).await;
-    }
+    raise_version(&mut cluster).await;
     // The group of the earlier release becomes a queue at its offset.
     let client = cluster.client();
     client.admin().create_queue(ordered_queue()).await.unwrap();
@@ -98,7 +82,7 @@ async fn queue_starts_after_the_version_is_raised() {
     cluster.kill_all();
     cluster.start_together(&[0, 1, 2]);
     voters(&client.admin()).await;
-    for topic in [TOPIC, "__consumer_offsets"] {
+    for topic in TOPICS {
         in_sync(&client.admin(), topic).await;
     }
     assert!(queue.receive(10, Duration::from_millis(500)).await.unwrap().is_empty());
