@@ -20,6 +20,7 @@ mod limits;
 mod log;
 mod scripts;
 mod shard;
+mod tiering;
 mod world;
 
 use thalweg_foundation::defects::Defect;

@@ -1,0 +1,96 @@
+//! A log whose older records are only in the store.
+
+use std::time::Duration;
+
+use thalweg_protocol::{ErrorCode, LeaderEpoch};
+use thalweg_queues::{Queue, Receipt};
+
+use crate::driver::Script;
+use crate::log::{Log, Record};
+use crate::shard::GROUP;
+
+fn offsets(receipts: &[Receipt]) -> Vec<i64> {
+    receipts.iter().map(|it| it.offset.get()).collect()
+}
+
+/// Like [`Script::take`], with the steps for many reads.
+fn take_all(script: &mut Script) -> Vec<Receipt> {
+    let id = script.fetch(None, 100, 1 << 20);
+    (0..5).for_each(|_| script.run(true));
+    script.queue.abandon(id);
+    script.take_receipts()
+}
+
+/// The records that have replaced others may leave the disk before the queue is opened again.
+#[test]
+fn replaced_records_are_found_in_the_store() {
+    let mut remote_replacements = 0;
+    for seed in 0..300 {
+        let (mut random, mut script) = (fastrand::Rng::with_seed(seed), Script::new());
+        let (mut logs, mut finished, mut name) = (vec![Log::new()], Vec::new(), 0);
+        for epoch in 1..10 {
+            let mut log = logs[random.usize(..logs.len())].clone();
+            log.lose_tail(random.usize(..3));
+            (log.epoch, log.unclean_epoch) = (LeaderEpoch::new(epoch), LeaderEpoch::new(epoch));
+            for _ in 0..random.u8(1..4) {
+                name += 1;
+                log.append(vec![Record { name, key: None, due: None }]);
+            }
+            if random.u8(..3) == 0 {
+                // Uploaded records never change, so no earlier log comes back.
+                log.local_start = random.i64(log.local_start..=log.end());
+                logs.clear();
+            }
+            logs.push(log.clone());
+            if random.u8(..3) == 0 {
+                continue;
+            }
+            let records: Vec<_> = log.records().collect();
+            let common = records.iter().zip(&finished).take_while(|(a, b)| a == b).count();
+            let expected: Vec<_> = records[common..].iter().map(|it| it.0).collect();
+            remote_replacements +=
+                usize::from(common < finished.len() && expected[0] < log.local_start);
+            (script.log, script.queue) = (log, Queue::new(GROUP.to_owned(), random.u64(..)));
+            let receipts = take_all(&mut script);
+            assert_eq!(offsets(&receipts), expected, "seed {seed}, epoch {epoch}");
+            script.accept(&receipts);
+            finished = records;
+        }
+    }
+    assert!(remote_replacements > 100, "{remote_replacements}");
+}
+
+#[test]
+fn open_without_an_unclean_election_needs_no_store() {
+    let mut script = Script::new();
+    script.append(2);
+    let receipts = take_all(&mut script);
+    script.accept(&receipts);
+    script.log.epoch = LeaderEpoch::new(1);
+    script.append(1);
+    (script.log.local_start, script.log.store_error) = (2, Some(ErrorCode::StorageOffline));
+    script.queue = Queue::new(GROUP.to_owned(), 1);
+    assert_eq!(offsets(&take_all(&mut script)), [2]);
+}
+
+#[test]
+fn local_records_are_served_while_the_store_is_late() {
+    for code in [ErrorCode::TimedOut, ErrorCode::StorageOffline] {
+        let mut script = Script::new();
+        script.settings.orders_by_key = true;
+        let record = |key| Record { name: 1, key: Some(key), due: None };
+        script.log.append(vec![record(0), record(0), record(1)]);
+        let receipts = take_all(&mut script);
+        assert_eq!(offsets(&receipts), [0, 2]);
+        script.accept(&receipts);
+        script.log.epoch = LeaderEpoch::new(1);
+        script.log.append(vec![record(0), record(2)]);
+        (script.log.local_start, script.log.store_error) = (3, Some(code));
+        script.queue = Queue::new(GROUP.to_owned(), 1);
+        assert_eq!(offsets(&take_all(&mut script)), [4]);
+        script.log.store_error = None;
+        script.now = script.now.plus(Duration::from_secs(1));
+        assert_eq!(offsets(&take_all(&mut script)), [1]);
+        assert_eq!(script.queue.take_tally().lost, 0);
+    }
+}
