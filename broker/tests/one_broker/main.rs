@@ -28,6 +28,7 @@ mod metrics;
 mod produce;
 mod queues;
 mod read;
+mod remote_reads;
 mod restart;
 mod scrub;
 mod strays;
