@@ -70,6 +70,8 @@ pub(super) const COUNTERPARTS: &[Counterpart] = &[
     ("log.retention.minutes", "topic_defaults.retention.ms", Minutes),
     ("log.retention.hours", "topic_defaults.retention.ms", Hours),
     ("log.retention.bytes", "topic_defaults.retention.bytes", Signed),
+    ("log.local.retention.ms", "topic_defaults.local.retention.ms", Same),
+    ("log.local.retention.bytes", "topic_defaults.local.retention.bytes", Same),
     ("log.roll.ms", "topic_defaults.segment.ms", Same),
     ("log.roll.hours", "topic_defaults.segment.ms", Hours),
     ("log.segment.bytes", "topic_defaults.segment.bytes", Same),

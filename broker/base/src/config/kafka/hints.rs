@@ -48,6 +48,9 @@ pub(in crate::config) fn hint(key: &str) -> Option<String> {
             "the settings for security are in the sections tls, access and oidc".to_owned(),
         );
     }
+    if ["remote.log.", "rsm.config.", "rlmm.config."].iter().any(|it| name.starts_with(it)) {
+        return Some("the settings for tiered storage are in the section tiering".to_owned());
+    }
     let is_kafkas = WITHOUT_COUNTERPART.iter().any(|beginning| name.starts_with(beginning));
     is_kafkas.then(|| "this setting of Kafka has no counterpart".to_owned())
 }

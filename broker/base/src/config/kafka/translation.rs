@@ -15,7 +15,7 @@ use crate::config::setting::{Collected, Raw, SourceSetting};
 
 const QUOTAS: &str = "clients have only the quotas of `thalweg quota`";
 
-/// Limits without a counterpart that keep no client out, each with the value that limits nothing, and with what happens here.
+/// Limits and features without a counterpart that keep no client out, each with the value that changes nothing, and with what happens here.
 const LOST_LIMITS: &[(&str, &str, &str)] = &[
     ("client.quota.callback.class", "", QUOTAS),
     ("log.cleaner.enable", "true", "topics with cleanup.policy=compact are compacted"),
@@ -23,6 +23,11 @@ const LOST_LIMITS: &[(&str, &str, &str)] = &[
     ("max.connections.per.ip.overrides", "", "all addresses have the same limit of connections"),
     ("quota.consumer.default", "9223372036854775807", QUOTAS),
     ("quota.producer.default", "9223372036854775807", QUOTAS),
+    (
+        "remote.log.storage.system.enable",
+        "false",
+        "Kafka's plugins are not used, and topics can be tiered only with tiering.url",
+    ),
 ];
 
 /// Adds the counterparts of `given` to `collected`, except those that `own` sets under Thalweg's names.
