@@ -7,6 +7,7 @@ mod bucket;
 mod connector;
 mod credentials;
 mod failure;
+mod folder;
 mod options;
 mod requests;
 #[cfg(test)]

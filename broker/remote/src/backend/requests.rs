@@ -12,6 +12,7 @@ use thalweg_foundation::RwLockExt;
 
 use super::bucket;
 use super::failure::Failure;
+use super::folder::Folder;
 use super::options::{Location, OpenError, StoreOptions};
 use crate::store::{
     Cause, Condition, Content, Listed, Listing, Operation, Part, Reply, Store, StoreError, Version,
@@ -26,7 +27,7 @@ pub struct Backend {
 #[derive(Clone)]
 enum Target {
     Bucket { store: Arc<dyn ObjectStore>, prefix: Path },
-    Folder(std::path::PathBuf),
+    Folder(Arc<Folder>),
 }
 
 /// An object or a folder in a store.
@@ -45,8 +46,10 @@ impl Backend {
 
     /// Reads the credentials and the CAs again, and blocks meanwhile. After an error, the previous files stay in use.
     pub fn reload(&self) -> Result<(), OpenError> {
-        let target = Target::open(&self.options)?;
-        *self.target.write_locked() = target;
+        // A folder has neither, and must keep what it knows about its mount.
+        if let bucket @ Target::Bucket { .. } = Target::open(&self.options)? {
+            *self.target.write_locked() = bucket;
+        }
         Ok(())
     }
 
@@ -62,7 +65,7 @@ impl Backend {
         let (target, key) = (self.target.read_locked().clone(), key.to_owned());
         Box::pin(async move {
             let failed = |it: Failure| StoreError::new(operation, &key, it.cause, it.detail);
-            let address = target.address(&key).await.map_err(failed)?;
+            let address = target.address(operation, &key).await.map_err(failed)?;
             run(address).await.map_err(failed)
         })
     }
@@ -96,26 +99,24 @@ impl Store for Backend {
 impl Target {
     fn open(options: &StoreOptions) -> Result<Self, OpenError> {
         Ok(match options.location()? {
-            Location::Folder(root) => Self::Folder(root),
+            Location::Folder(root) => Self::Folder(Arc::new(Folder::new(root))),
             Location::Bucket { cloud, name, prefix } => {
                 Self::Bucket { store: bucket::open(options, cloud, &name)?, prefix }
             }
         })
     }
 
-    async fn address(self, key: &str) -> Result<Address, Failure> {
+    async fn address(self, operation: Operation, key: &str) -> Result<Address, Failure> {
         let parse = |key: &str| Path::parse(key).map_err(object_store::Error::from);
         match self {
             Self::Bucket { store, prefix } => {
                 Ok(Address { store, path: parse(&format!("{prefix}/{key}"))?, root: None })
             }
-            // Look for the folder each time. Otherwise a write would create a folder that is not mounted.
-            Self::Folder(root) => {
+            Self::Folder(folder) => {
                 let path = parse(key)?;
                 blocking(move || {
-                    if !root.is_dir() {
-                        return Err(Failure::new(Cause::NoFolder, root.display().to_string()));
-                    }
+                    folder.check(operation)?;
+                    let root = folder.root.clone();
                     let store = LocalFileSystem::new_with_prefix(&root)?;
                     let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
                     Ok(Address { store, path, root: Some(root) })

@@ -92,6 +92,29 @@ async fn folder_passes_the_suite_once_it_is_mounted() {
 }
 
 #[tokio::test]
+async fn mount_point_takes_no_writes_in_place_of_the_store() {
+    let parent = TempDir::new().unwrap();
+    let (folder, unmounted) = (parent.path().join("store"), parent.path().join("unmounted"));
+    std::fs::create_dir(&folder).unwrap();
+    let url = format!("file://{}", folder.display());
+    let store = Backend::open(&StoreOptions { url, ..StoreOptions::default() }).unwrap();
+    let put = |key| store.put(key, Bytes::new(), Condition::Always);
+    put("catalog/1").await.unwrap();
+    assert_eq!(store.list("catalog").await.unwrap().objects.len(), 1);
+
+    std::fs::rename(&folder, &unmounted).unwrap();
+    std::fs::create_dir(&folder).unwrap();
+    store.reload().unwrap();
+    assert_eq!(store.list("catalog").await.unwrap(), Listing::default());
+    for key in ["topic/0/object", "catalog/2"] {
+        assert_eq!(put(key).await.unwrap_err().cause, Cause::NoFolder);
+    }
+    // The remedy for a store that is lost for good.
+    std::fs::create_dir(folder.join("catalog")).unwrap();
+    put("catalog/2").await.unwrap();
+}
+
+#[tokio::test]
 async fn mock_of_s3_passes_the_suite() {
     let (mock, _folder, options) = mocked();
     let store =

@@ -1,0 +1,46 @@
+//! A folder as a store, which may be unmounted at any moment.
+//!
+//! The mount point is then an empty folder that takes writes and confirms them, until the next mount hides them.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use thalweg_foundation::MutexExt;
+use thalweg_storage::object::CATALOG_FOLDER;
+
+use super::failure::Failure;
+use crate::store::{Cause, Operation};
+
+pub(super) struct Folder {
+    pub(super) root: PathBuf,
+    /// The device and the inode that `root` had when it last had catalogs.
+    with_catalogs: Mutex<Option<(u64, u64)>>,
+}
+
+impl Folder {
+    pub(super) const fn new(root: PathBuf) -> Self {
+        Self { root, with_catalogs: Mutex::new(None) }
+    }
+
+    /// Refuses any request to a missing folder, which a write would create, and a write to a folder that has taken the place
+    /// of the folder with the catalogs. Blocks on the file system.
+    pub(super) fn check(&self, operation: Operation) -> Result<(), Failure> {
+        let root = self.root.display();
+        let Some(found) = self.root.metadata().ok().filter(std::fs::Metadata::is_dir) else {
+            return Err(Failure::new(Cause::NoFolder, root.to_string()));
+        };
+        let identity = (found.dev(), found.ino());
+        if self.root.join(CATALOG_FOLDER).is_dir() {
+            *self.with_catalogs.locked() = Some(identity);
+        }
+        let is_replaced = self.with_catalogs.locked().is_some_and(|known| known != identity);
+        if is_replaced && operation == Operation::Put {
+            let detail = format!(
+                "{root} is now another folder, without catalogs; if it is a new store, create its folder {CATALOG_FOLDER}"
+            );
+            return Err(Failure::new(Cause::NoFolder, detail));
+        }
+        Ok(())
+    }
+}
