@@ -22,10 +22,9 @@ use crate::metadata::image::{Factor, Image, Topic};
 use crate::metadata::record::{
     HeadsChanged, PartitionsAdded, Record, StoreClaimChanged, TopicCreated, TopicsGone,
 };
-use crate::metadata::tiering::{CatalogName, KnownCatalog, Ownership, StoreClaim};
-
-/// More catalogs than a former owner can write before it finds the first catalog of a take-over.
-const CATALOGS_SKIPPED: u64 = 1_000_000;
+use crate::metadata::tiering::{
+    CATALOGS_SKIPPED, CatalogName, KnownCatalog, Ownership, StoreClaim,
+};
 
 fields! {
     pub struct AttachOrder {
@@ -96,7 +95,9 @@ pub(crate) fn attach(
         if planted(Defect::AttachWithNextNumber) {
             skipped = 1;
         }
-        let number = newest.map_or(0, |newest| newest.number).saturating_add(skipped);
+        // The catalog of an earlier take-over may still arrive.
+        let last = newest.map(|newest| image.tiering().known_catalogs().fold(newest, Ord::max));
+        let number = last.map_or(0, |last| last.number).saturating_add(skipped);
         let awaiting = if order.take_over { tiered_ids(plan.image()) } else { Vec::new() };
         let take_over = order.take_over.then_some(number);
         change_claim(&mut plan, StoreClaim { awaiting, take_over, ..StoreClaim::default() })?;

@@ -23,6 +23,10 @@ use thalweg_storage::object::{CATALOG_FOLDER, ObjectRef};
 use super::field::{Field, fields, variants};
 use crate::access::SharedMap;
 
+/// More catalogs than a former owner can write before it finds the first catalog of a take-over. The take-over of a store
+/// without catalogs begins with this number, and any other take-over with a higher number.
+pub(crate) const CATALOGS_SKIPPED: u64 = 1_000_000;
+
 fields! {
     /// The name of a catalog. The newest catalog has the largest name.
     #[derive(Copy, PartialOrd, Ord)]
@@ -227,8 +231,9 @@ impl Tiering {
             let is_ours = matches!(ownership, Ownership::Owner | Ownership::Unused);
             return (is_ours && self.claim.awaiting.is_empty()).then_some(next);
         };
-        // The former owner goes on until it finds the first catalog of this cluster.
-        let is_older = newest.is_none_or(|newest| newest.number < lowest);
+        // The former owner goes on until it finds the first catalog of this cluster. But if the attachment has found a catalog,
+        // a store without catalogs is the wrong store.
+        let is_older = newest.map_or(lowest <= CATALOGS_SKIPPED, |newest| newest.number < lowest);
         (is_older || ownership == Ownership::Owner).then_some(next.max(lowest))
     }
 

@@ -157,6 +157,33 @@ fn recovered_cluster_continues_the_catalog() {
     assert_ne!(cluster.partition(0).leader.get(), -1);
 }
 
+/// Takes over a store with this newest catalog, and returns the number of the next catalog there.
+fn take_over(cluster: &mut Cluster, newest: Option<&Catalog>) -> u64 {
+    let newest = newest.map(|catalog| (catalog.label().name, catalog.encode()));
+    let name = newest.as_ref().map(|(name, _)| *name);
+    let order = AttachOrder { newest, take_over: true, ignore_catalog: name.is_none() };
+    cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
+    cluster.image.tiering().next_catalog(name).unwrap()
+}
+
+#[test]
+fn take_over_does_not_go_to_another_empty_store() {
+    let mut cluster = tiered();
+    let (foreign, _) = cluster.take_catalog(1);
+    take_over(&mut cluster, Some(&foreign));
+    assert_eq!(cluster.image.tiering().next_catalog(None), None, "the controller's store is wrong");
+    assert!(take_over(&mut cluster, None) > 0);
+}
+
+#[test]
+fn repeated_take_over_outnumbers_its_own_late_catalog() {
+    let mut cluster = tiered();
+    let (foreign, _) = cluster.take_catalog(1);
+    let late = take_over(&mut cluster, Some(&foreign));
+    cluster.begin_catalog(late);
+    assert!(take_over(&mut cluster, Some(&foreign)) > late);
+}
+
 #[test]
 fn catalog_notices_every_changed_byte() {
     let mut cluster = tiered();
