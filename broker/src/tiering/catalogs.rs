@@ -65,7 +65,8 @@ impl CatalogWriter {
         Self { me, interval, state: State::Idle, due: Monotonic::ZERO, written: None }
     }
 
-    /// The last catalog that this broker has written while it is the controller. Sweeps work only from such a catalog.
+    /// The last catalog that this broker has written while it is the controller. Sweeps work only from such a catalog, and
+    /// a sweep that waits or runs must end when this is `None`.
     pub const fn written(&self) -> Option<&Arc<Catalog>> {
         self.written.as_ref()
     }
@@ -81,6 +82,10 @@ impl CatalogWriter {
         if image.controller() != self.me {
             (self.state, self.written) = (State::Idle, None);
             return None;
+        }
+        if claim.written.is_none() {
+            // The store was attached. The heads may now have objects that the catalog had given up.
+            self.written = None;
         }
         let last_begun = claim.begun.last().copied();
         match std::mem::take(&mut self.state) {

@@ -31,14 +31,17 @@ impl RetentionFacts {
     /// May block on the disk.
     pub fn of(led: &Led) -> Self {
         let reader = led.partition.reader();
+        // In this order: once the replica has a head, its local start may rise, and must not become the log start.
+        let local_start = reader.local_start();
+        let head = led.head.or_else(|| led.partition.head());
         Self {
             partition: led.partition.at(),
             epoch: led.epoch,
-            head: led.head,
-            local_start: reader.local_start(),
+            head,
+            local_start,
             high_watermark: led.partition.high_watermark(),
             limits: led.settings.retention,
-            local: led.head.map_or_else(Vec::new, |head| reader.ages_from(head.remote_end)),
+            local: head.map_or_else(Vec::new, |head| reader.ages_from(head.remote_end)),
         }
     }
 }

@@ -1,19 +1,28 @@
 //! The order of uploads, commits and catalogs, and the objects that the sweep may judge.
 
+use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
-use thalweg_storage::Head;
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectName, ObjectRef};
+use thalweg_storage::{Head, RetentionLimits};
 
 use super::catalogs::{CatalogStep, CatalogWriter};
+use super::led::Led;
+use super::log_starts::{LogStarts, RetentionFacts};
 use super::sweep::is_decided;
-use super::uploads::{UploadFacts, UploadOptions, UploadStep, Uploads};
-use crate::base::Monotonic;
-use crate::cluster::{Image, Ownership};
+use super::uploads::{BuildOrder, UploadFacts, UploadOptions, UploadStep, Uploads};
+use crate::base::{ManualClock, Monotonic};
+use crate::cluster::{
+    CatalogBegun, CatalogName, CatalogWritten, Image, KnownCatalog, Ownership, Record, StoreClaim,
+    StoreClaimChanged,
+};
+use crate::partition::{Durability, Leadership, Partition, TierSettings};
+use crate::replication::tests::broker::{Broker, partition};
 
 const NOW: Monotonic = Monotonic::ZERO;
 
@@ -33,16 +42,16 @@ fn object(first: i64, end: i64, epoch: i32) -> ObjectRef {
     }
 }
 
-/// Returns a planner with ten records to upload in epoch 3.
-fn planner() -> Uploads {
+/// Returns a planner whose partitions each have ten records to upload in epoch 3.
+fn planner(partitions: i32) -> Uploads {
     let mut uploads = Uploads::new(UploadOptions {
         delay: Duration::ZERO,
         interval: Duration::from_secs(30),
         memory_bytes_max: 1 << 20,
         limits: ObjectLimits::default(),
     });
-    let facts = UploadFacts {
-        partition: AT,
+    let facts = |index| UploadFacts {
+        partition: partition(index),
         epoch: LeaderEpoch::new(3),
         head: Head::at(Offset::ZERO),
         is_enabled: true,
@@ -52,13 +61,13 @@ fn planner() -> Uploads {
         uploadable_bytes: 800,
         backlog_bytes: 800,
     };
-    uploads.observe(vec![facts], NOW);
+    uploads.observe((0..partitions).map(facts).collect(), NOW);
     uploads
 }
 
 #[test]
 fn object_is_stored_once_and_then_committed() {
-    let mut uploads = planner();
+    let mut uploads = planner(1);
     let mut after_check = |ownership, before: &dyn Fn(&mut Uploads)| {
         before(&mut uploads);
         uploads.checked(Some(ownership), NOW);
@@ -79,6 +88,88 @@ fn object_is_stored_once_and_then_committed() {
         let [UploadStep::Commit(parts)] = &steps[..] else { panic!("stored again: {steps:?}") };
         assert_eq!(parts[0].last, object);
     }
+}
+
+#[test]
+fn partitions_take_turns_between_two_observations() {
+    let (mut uploads, mut steps, mut built) = (planner(1_000), VecDeque::new(), Vec::new());
+    uploads.checked(Some(Ownership::Owner), NOW);
+    steps.extend(uploads.next(NOW, &mut || 7));
+    while let Some(step) = steps.pop_front() {
+        match step {
+            UploadStep::Build(job, order) => {
+                let (partition, object, bytes) = (job.partition, object(0, 10, 3), Bytes::new());
+                let list = order.earlier.with(object);
+                built.push(partition);
+                let object = BuiltObject { partition, object, bytes, list, has_doubts: false };
+                uploads.built(job, Ok(object), NOW);
+            }
+            UploadStep::Upload(job, _) => uploads.stored(job, Ok(()), NOW),
+            other => panic!("{other:?}"),
+        }
+        steps.extend(uploads.next(NOW, &mut || 7));
+        assert!(steps.iter().filter(|it| matches!(it, UploadStep::Build(..))).count() <= 2);
+    }
+    assert_eq!(built, (0..1_000).map(partition).collect::<Vec<_>>());
+    uploads.checked(Some(Ownership::Owner), NOW);
+    let steps = uploads.next(NOW, &mut || 7);
+    assert!(matches!(&steps[..], [UploadStep::Commit(parts)] if parts.len() == 1_000));
+}
+
+/// A leader of the first epoch with a head at offset 0, whose disk has only the last of three records.
+fn trimmed_leader() -> Arc<Partition> {
+    let clock = Arc::new(ManualClock::new(TimestampMs::new(5)));
+    let broker = Broker::new(1, 1, Durability::Synced, &clock);
+    let replica = broker.replica(AT);
+    replica.lead(&Leadership::sole(broker.me.broker, LeaderEpoch::FIRST), broker.now()).unwrap();
+    (0..3).for_each(|_| broker.append(AT, b"record"));
+    broker.sync();
+    replica.delete_below(Some(Offset::new(2))).unwrap();
+    replica.set_head(Some(Head::at(Offset::ZERO)));
+    replica
+}
+
+#[test]
+fn old_image_does_not_raise_the_log_start() {
+    let retention = RetentionLimits { ms: None, bytes: None };
+    let settings = TierSettings { retention, uploads: true };
+    let led = Led { partition: trimmed_leader(), epoch: LeaderEpoch::FIRST, head: None, settings };
+    let round = LogStarts::default().round(&[RetentionFacts::of(&led)], TimestampMs::new(5));
+    assert!(round.raises.is_empty(), "{round:?}");
+}
+
+#[test]
+fn deleted_records_are_not_stored_as_a_lost_range() {
+    let leader = trimmed_leader();
+    let order = BuildOrder {
+        leader_epoch: LeaderEpoch::FIRST,
+        offsets: Offset::ZERO..Offset::new(3),
+        name: (LeaderEpoch::FIRST, 7),
+        earlier: ObjectList::default(),
+        log_start: Offset::ZERO,
+        limits: ObjectLimits::default(),
+    };
+    assert!(order.build(&leader).unwrap().object.is_gap());
+    leader.set_head(Some(Head::at(Offset::new(2))));
+    assert!(order.build(&leader).unwrap_err().contains("were deleted"));
+}
+
+#[test]
+fn attachment_withdraws_the_catalog_from_the_sweep() {
+    let (mut image, time) = (Image::default(), TimestampMs::new(5));
+    let mut writer = CatalogWriter::new(image.controller(), Duration::from_secs(30));
+    let mut after = |writer: &mut CatalogWriter, records: &[Record]| {
+        image = image.with_entry(image.index().next(), image.term(), records).unwrap();
+        drop(writer.next(&image, NOW, (time, 9)));
+        writer.written().is_some()
+    };
+    let name = CatalogName { number: 1, random: 9 };
+    writer.checked(None);
+    after(&mut writer, &[]);
+    after(&mut writer, &[CatalogBegun { catalog: KnownCatalog { name, time } }.into()]);
+    writer.stored();
+    assert!(after(&mut writer, &[CatalogWritten { name }.into()]));
+    assert!(!after(&mut writer, &[StoreClaimChanged { claim: StoreClaim::default() }.into()]));
 }
 
 #[test]

@@ -13,7 +13,7 @@ mod arrivals;
 mod building;
 mod partition;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::time::Duration;
 
@@ -99,6 +99,10 @@ struct Running {
 pub struct Uploads {
     options: UploadOptions,
     partitions: BTreeMap<TopicPartition, PartitionUploads>,
+    /// The partitions that may have a new step, so that a result need not visit all partitions.
+    changed: BTreeSet<TopicPartition>,
+    /// The partitions that wait for their turn to build an object.
+    due: BTreeSet<TopicPartition>,
     /// Includes the jobs of forgotten objects, which still hold their memory.
     running: BTreeMap<Job, Running>,
     last_job: u64,
@@ -116,6 +120,8 @@ impl Uploads {
         Self {
             options,
             partitions: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            due: BTreeSet::new(),
             running: BTreeMap::new(),
             last_job: 0,
             turn: None,
@@ -134,6 +140,8 @@ impl Uploads {
             partition.observe(facts, now);
             self.partitions.insert(facts.partition, partition);
         }
+        self.changed = self.partitions.keys().copied().collect();
+        self.due.clear();
     }
 
     /// The steps that are due. Call it after each observation and each result.
@@ -148,46 +156,63 @@ impl Uploads {
             steps.extend((!extensions.is_empty()).then_some(UploadStep::Commit(extensions)));
         }
         if self.is_owner {
-            self.start_jobs(now, random, &mut steps);
+            steps.extend(std::iter::from_fn(|| self.start_job(now, random)));
         }
         steps
     }
 
-    /// Lets the partitions take turns, beginning after the partition that has got the last build.
-    fn start_jobs(
-        &mut self,
-        now: Monotonic,
-        random: &mut dyn FnMut() -> u64,
-        steps: &mut Vec<UploadStep>,
-    ) {
-        let after = self.turn.map_or(Bound::Unbounded, Bound::Excluded);
-        let later = self.partitions.range((after, Bound::Unbounded)).map(|(at, _)| *at);
-        let earlier = self.partitions.keys().copied().take_while(|at| Some(*at) <= self.turn);
-        let order: Vec<_> = later.chain(earlier).collect();
-        let waiting: usize = self.partitions.values().map(PartitionUploads::waiting_bytes).sum();
-        let mut used = waiting + self.running.values().map(|it| it.bytes).sum::<usize>();
-        let builds = self.running.values().filter(|it| it.is_build).count();
-        let mut builds_left = BUILDS_MAX.saturating_sub(builds);
-        for at in order {
-            let Some(partition) = self.partitions.get_mut(&at) else { continue };
-            while self.running.len() < JOBS_MAX
-                && let Some(wish) = partition.wish(&self.options, now)
-            {
-                let (bytes, is_build) = (wish.bytes(), matches!(wish, Wish::Build { .. }));
-                if is_build {
-                    if builds_left == 0 || used > 0 && used + bytes > self.options.memory_bytes_max
-                    {
-                        // Small objects of later partitions must not overtake a large object forever.
-                        builds_left = 0;
-                        break;
-                    }
-                    (builds_left, used, self.turn) = (builds_left - 1, used + bytes, Some(at));
-                }
-                self.last_job += 1;
-                let job = Job { partition: at, number: self.last_job };
-                self.running.insert(job, Running { bytes, is_build });
-                steps.push(partition.start(wish, job, self.options.limits, random));
+    fn start_job(&mut self, now: Monotonic, random: &mut dyn FnMut() -> u64) -> Option<UploadStep> {
+        if self.running.len() >= JOBS_MAX {
+            return None;
+        }
+        let (at, wish) = self.next_request(now).or_else(|| self.next_build(now))?;
+        let partition = self.partitions.get_mut(&at)?;
+        self.last_job += 1;
+        let job = Job { partition: at, number: self.last_job };
+        let is_build = matches!(wish, Wish::Build { .. });
+        self.running.insert(job, Running { bytes: wish.bytes(), is_build });
+        self.changed.insert(at);
+        Some(partition.start(wish, job, self.options.limits, random))
+    }
+
+    fn wish(&self, at: TopicPartition, now: Monotonic) -> Option<Wish> {
+        self.partitions.get(&at)?.wish(&self.options, now)
+    }
+
+    /// The next request to the store. Notes the builds that are due.
+    fn next_request(&mut self, now: Monotonic) -> Option<(TopicPartition, Wish)> {
+        while let Some(at) = self.changed.pop_first() {
+            match self.wish(at, now) {
+                Some(Wish::Build { .. }) => self.due.extend([at]),
+                Some(wish) => return Some((at, wish)),
+                None => {}
             }
+        }
+        None
+    }
+
+    /// Lets the partitions take turns, beginning after the partition that has got the last build.
+    fn next_build(&mut self, now: Monotonic) -> Option<(TopicPartition, Wish)> {
+        if self.running.values().filter(|it| it.is_build).count() >= BUILDS_MAX {
+            return None;
+        }
+        let after = self.turn.map_or(Bound::Unbounded, Bound::Excluded);
+        loop {
+            let later = self.due.range((after, Bound::Unbounded)).next();
+            let at = *later.or_else(|| self.due.first())?;
+            let Some(wish @ Wish::Build { .. }) = self.wish(at, now) else {
+                self.due.remove(&at);
+                continue;
+            };
+            let waiting: usize =
+                self.partitions.values().map(PartitionUploads::waiting_bytes).sum();
+            let used = waiting + self.running.values().map(|it| it.bytes).sum::<usize>();
+            if used > 0 && used + wish.bytes() > self.options.memory_bytes_max {
+                // Small objects of later partitions must not overtake a large object forever.
+                return None;
+            }
+            self.turn = Some(at);
+            return Some((at, wish));
         }
     }
 
@@ -211,6 +236,7 @@ impl Uploads {
 
     fn finish(&mut self, job: Job) -> Option<&mut PartitionUploads> {
         self.running.remove(&job);
+        self.changed.insert(job.partition);
         self.partitions.get_mut(&job.partition)
     }
 

@@ -26,10 +26,9 @@ pub(crate) async fn write_catalogs(options: TieringOptions, written: watch::Send
         ticks.next().await;
         loop {
             let label = (options.clock.wall(), fastrand::u64(..));
-            let Some(step) = writer.next(&options.metadata.image(), options.clock.now(), label)
-            else {
-                break;
-            };
+            let step = writer.next(&options.metadata.image(), options.clock.now(), label);
+            written.send_replace(writer.written().cloned());
+            let Some(step) = step else { break };
             match step {
                 // The uploader of this broker reports a failing store.
                 CatalogStep::Check => {
@@ -48,7 +47,6 @@ pub(crate) async fn write_catalogs(options: TieringOptions, written: watch::Send
         if options.metadata.image().controller() != options.table.me() {
             options.report.locked().catalog_error = None;
         }
-        written.send_replace(writer.written().cloned());
     }
 }
 
@@ -75,15 +73,22 @@ pub(crate) async fn sweep_store(options: TieringOptions, mut written: watch::Rec
     let (Some(objects), metrics) = (&options.objects, &options.metrics) else { return };
     loop {
         let last = written.wait_for(Option::is_some).await.ok().and_then(|last| last.clone());
-        let Some(catalog) = last else { return };
-        tokio::time::sleep(options.config.tiering.sweep_delay_ms.duration()).await;
-        if written.borrow().is_none() {
-            // The next controller shows these figures.
-            metrics.missing_objects.set(0);
-            metrics.unknown_folders.set(0);
-            continue;
-        }
-        let swept = sweep(objects, &catalog, &|| options.metadata.image()).await;
+        let Some(catalog) = last.filter(|_| written.has_changed().is_ok()) else { return };
+        let delayed_sweep = async {
+            tokio::time::sleep(options.config.tiering.sweep_delay_ms.duration()).await;
+            sweep(objects, &catalog, &|| options.metadata.image()).await
+        };
+        let withdrawn = async { drop(written.wait_for(Option::is_none).await) };
+        let swept = tokio::select! {
+            biased;
+            () = withdrawn => {
+                // The next sweep shows these figures, possibly on another controller.
+                metrics.missing_objects.set(0);
+                metrics.unknown_folders.set(0);
+                continue;
+            }
+            swept = delayed_sweep => swept,
+        };
         metrics.sweeps.increment(1);
         metrics.swept_objects.increment(swept.deleted_objects);
         metrics.missing_objects.set(amount(swept.missing_objects));

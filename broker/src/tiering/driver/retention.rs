@@ -1,5 +1,7 @@
 //! Executes the rounds of [`LogStarts`]. It also runs without a store, and never waits for the store.
 
+use std::collections::BTreeMap;
+
 use thalweg_foundation::MutexExt;
 use thalweg_remote::{Chain, Objects, Oldest};
 
@@ -19,11 +21,11 @@ pub(crate) async fn retain(options: TieringOptions) {
     let (mut ticks, mut reading) =
         (options.ticks(), FutureSet::<(Chain, Option<Oldest>)>::default());
     let (mut starts, mut next_round) = (LogStarts::default(), Monotonic::ZERO);
-    // At most one for each partition and log start.
-    let mut unread: Vec<Chain> = Vec::new();
+    // Only the newest chain of each partition.
+    let mut unread = BTreeMap::new();
     loop {
         while reading.len() < READS_MAX
-            && let Some(chain) = unread.pop()
+            && let Some((_, chain)) = unread.pop_first()
         {
             reading.push(read(options.objects.as_ref(), chain));
         }
@@ -49,7 +51,7 @@ pub(crate) async fn retain(options: TieringOptions) {
         let facts: Vec<_> =
             run_blocking(move || led.iter().map(RetentionFacts::of).collect()).await;
         let round = starts.round(&facts, options.clock.wall());
-        unread.extend(round.reads);
+        unread.extend(round.reads.into_iter().map(|chain| (chain.partition, chain)));
         if !round.raises.is_empty() {
             options.submit(ControllerRequest::RaiseStarts { raises: round.raises }).await;
         }

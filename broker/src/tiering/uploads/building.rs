@@ -84,6 +84,9 @@ impl BuildOrder {
             limits: self.limits,
         };
         let local_start = reader.local_start();
+        if partition.head().is_some_and(|head| start < head.log_start) {
+            return Err(format!("the records at offset {start} were deleted meanwhile"));
+        }
         if start < local_start {
             return Ok(reader.build_lost_object(&request(local_start)));
         }

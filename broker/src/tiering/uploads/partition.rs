@@ -48,7 +48,7 @@ struct Upload {
 #[derive(Debug)]
 pub(super) enum Wish {
     ReadList(Chain),
-    Build { bytes: usize, earlier: ObjectList },
+    Build { bytes: usize },
     Upload { place: usize, content: Box<BuiltObject> },
 }
 
@@ -57,7 +57,7 @@ impl Wish {
     pub(super) fn bytes(&self) -> usize {
         match self {
             Self::ReadList(_) => 0,
-            Self::Build { bytes, .. } => *bytes,
+            Self::Build { bytes } => *bytes,
             Self::Upload { content, .. } => content.bytes.len(),
         }
     }
@@ -111,7 +111,7 @@ impl PartitionUploads {
     /// Begins again at the remote end.
     pub(super) fn forget_objects(&mut self) {
         self.uploads.clear();
-        (self.earlier, self.preparing) = (None, None);
+        (self.earlier, self.preparing, self.problem) = (None, None, None);
     }
 
     /// The offset at which the next object begins.
@@ -144,7 +144,7 @@ impl PartitionUploads {
         let bytes = self.due_bytes(options, now)?;
         Some(match (&self.earlier, Chain::of(self.facts.partition, &self.facts.head)) {
             (None, Some(chain)) => Wish::ReadList(chain),
-            (earlier, _) => Wish::Build { bytes, earlier: earlier.clone().unwrap_or_default() },
+            _ => Wish::Build { bytes },
         })
     }
 
@@ -181,8 +181,9 @@ impl PartitionUploads {
                 self.preparing = Some(job);
                 UploadStep::ReadList(job, chain)
             }
-            Wish::Build { earlier, .. } => {
+            Wish::Build { .. } => {
                 self.preparing = Some(job);
+                let earlier = self.earlier.clone().unwrap_or_default();
                 let UploadFacts { epoch: leader_epoch, head, uploadable_end, .. } = self.facts;
                 let mut name = (leader_epoch, random());
                 if planted(Defect::ReuseObjectNames) {
