@@ -7,6 +7,8 @@
 //!                  removed    kept          44 to 48 are copied
 //! ```
 //!
+//! With `--without-remote`, the local start of a tiered partition takes the place of its log start.
+//!
 //! The complete files of unfinished runs count, too, if they continue the kept files and the log still has their records.
 //!
 //! Compaction removes a record because of a later record. So a copy that meets compacted batches continues up to the high
@@ -17,7 +19,6 @@
 use std::fmt;
 
 use bytes::Bytes;
-use thalweg_broker::config::{TopicConfig, TopicOverrides};
 use thalweg_client::{
     Admin, AdminError, BatchPosition, DescribedPartition, LeaderEpoch, Offset, OffsetQuery,
     StoredBatches,
@@ -25,17 +26,18 @@ use thalweg_client::{
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::batch::{Attributes, offsets_only};
+use thalweg_protocol::batch::{Attributes, BatchReader, offsets_only};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
 use super::batches::{advance, cut_below};
 use super::folder::Folder;
 use super::journal::{Entry, Journal};
-use super::manifest::{Partition, Segment, Topic};
+use super::manifest::{Partition, Topic};
+use super::medium::FileError;
 use super::merge::{first_to_merge, merge};
 use super::progress::Progress;
-use super::segment::{SegmentWriter, read_segment};
+use super::segment::{SegmentWriter, check_size, read_segment};
 
 /// The size of one fetch.
 const FETCH_BYTES: u32 = 2 << 20;
@@ -60,6 +62,10 @@ pub(super) struct Run<'a> {
 pub(super) struct Source<'a> {
     pub(super) topic: &'a Topic,
     pub(super) described: &'a DescribedPartition,
+    /// The size of the records that the backup will have, roughly.
+    pub(super) bytes: u64,
+    /// Whether the records that are only in the store are left out.
+    pub(super) is_without_remote: bool,
     /// The result of the former run.
     pub(super) former: Option<&'a Partition>,
 }
@@ -77,20 +83,19 @@ type Fetch = JoinHandle<Result<StoredBatches, AdminError>>;
 impl Source<'_> {
     /// The number of bytes to copy, roughly.
     pub(super) fn estimate(&self) -> u64 {
-        let kept = self.former.filter(|_| !self.config().cleanup_policy.compacts());
+        let kept = self.former.filter(|_| !self.topic.config().cleanup_policy.compacts());
         let segments = kept.into_iter().flat_map(|it| &it.segments);
         let segments = segments.filter(|it| it.end_offset > self.described.log_start.get());
-        let bytes = u64::try_from(self.described.log_bytes).unwrap_or(0);
-        segments.fold(bytes, |left, segment| left.saturating_sub(segment.bytes))
+        segments.fold(self.bytes, |left, segment| left.saturating_sub(segment.bytes))
     }
 
     pub(super) const fn at(&self) -> TopicPartition {
         TopicPartition::new(self.topic.id, self.described.partition)
     }
 
-    fn config(&self) -> TopicConfig {
-        let defaults = TopicOverrides::stored(self.topic.defaults.clone());
-        TopicConfig::resolve(&defaults, &self.topic.settings)
+    const fn position(&self, offset: i64, last_epoch: LeaderEpoch) -> BatchPosition {
+        let (topic, partition) = (self.topic.id, self.described.partition);
+        BatchPosition { topic, partition, offset: Offset::new(offset), last_epoch }
     }
 }
 
@@ -103,14 +108,17 @@ impl fmt::Display for Source<'_> {
 impl Run<'_> {
     /// Returns the partition's entry for the manifest, once its files are synced.
     pub(super) fn copy(&self, source: &Source<'_>) -> Result<Partition, Failure> {
-        let mut is_compacted = source.config().cleanup_policy.compacts();
+        let mut is_compacted = source.topic.config().cleanup_policy.compacts();
         for _ in 0..ATTEMPTS_MAX {
-            let start = self.find(source, OffsetQuery::Earliest)?;
+            let log_start = self.find(source, OffsetQuery::Earliest)?;
+            let start = self.first_to_copy(source, log_start)?;
             let end = self.find(source, OffsetQuery::Latest)?;
             let leader_epoch = source.described.leader_epoch.get();
+            self.warn_of_gap(source, log_start);
             let kept = self.kept(source, start, end)?.filter(|_| !is_compacted);
             let kept = kept.map(|kept| self.merged(source, kept)).transpose()?.flatten();
             let mut copy = kept.unwrap_or_else(|| Partition::empty(start, leader_epoch));
+            copy.remote_start = source.is_without_remote.then_some(log_start);
             if !is_compacted {
                 self.resume(source, &mut copy, end)?;
             }
@@ -131,6 +139,24 @@ impl Run<'_> {
         Ok(self.runtime.block_on(self.admin.list_offset(topic, partition, query))?.offset.get())
     }
 
+    fn first_to_copy(&self, source: &Source<'_>, log_start: i64) -> Result<i64, Failure> {
+        if !source.is_without_remote {
+            return Ok(log_start);
+        }
+        let (topic, partition) = (source.topic.name.as_str(), source.described.partition);
+        Ok(self.runtime.block_on(self.admin.local_start(topic, partition))?.get().max(log_start))
+    }
+
+    fn warn_of_gap(&self, source: &Source<'_>, log_start: i64) {
+        if let Some(former) = source.former.filter(|former| former.log_end < log_start) {
+            self.progress.note(&format!(
+                "warning: {source}: offsets {} to {} were deleted before any run could copy them",
+                former.log_end,
+                log_start - 1
+            ));
+        }
+    }
+
     /// The part of the former run that the log from `start` to `end` continues.
     fn kept(
         &self,
@@ -139,13 +165,6 @@ impl Run<'_> {
         end: i64,
     ) -> Result<Option<Partition>, Failure> {
         let Some(former) = source.former else { return Ok(None) };
-        if former.log_end < start {
-            self.progress.note(&format!(
-                "warning: {source}: offsets {} to {} were deleted before any run could copy them",
-                former.log_end,
-                start - 1
-            ));
-        }
         if former.log_end <= start {
             return Ok(None);
         }
@@ -157,6 +176,10 @@ impl Run<'_> {
                 "{source}: the backup has records that the cluster has lost, so it was not changed\n  \
                  hint: back up into a new folder to keep them, or give them up with --prune"
             )));
+        }
+        // The former run has left out records that this run copies.
+        if former.remote_start.is_some() && !source.is_without_remote && start < former.log_start {
+            return Ok(None);
         }
         let mut kept = Partition { log_start: start.max(former.log_start), ..former.clone() };
         kept.segments.retain(|segment| segment.end_offset > start);
@@ -170,15 +193,16 @@ impl Run<'_> {
         mut kept: Partition,
     ) -> Result<Option<Partition>, Failure> {
         let small = first_to_merge(&kept).map(|first| kept.segments.split_off(first));
-        let is_usable = kept.segments.iter().all(|segment| self.has_file(source, segment))
-            && small.iter().flatten().all(|segment| self.is_intact(source, segment));
-        if !is_usable {
+        let at = source.at();
+        let sized = kept.segments.iter().try_for_each(|it| check_size(self.folder, at, it));
+        let read = |segment| read_segment(self.folder, at, segment, |_| Ok(()));
+        if !is_usable(sized.and_then(|()| small.iter().flatten().try_for_each(read)))? {
             let warning = "a file of the backup is missing or damaged; copying all again";
             self.progress.note(&format!("warning: {source}: {warning}"));
             return Ok(None);
         }
         if let Some(small) = small {
-            kept.segments.push(merge(self.folder, self.number, source.at(), &small)?);
+            kept.segments.push(merge(self.folder, self.number, at, &small)?);
         }
         Ok(Some(kept))
     }
@@ -192,7 +216,7 @@ impl Run<'_> {
             if !continues
                 || end < segment.end_offset
                 || self.has_diverged(source, last_epoch, segment.end_offset)?
-                || !self.is_intact(source, &segment)
+                || !is_usable(read_segment(self.folder, source.at(), &segment, |_| Ok(())))?
             {
                 break;
             }
@@ -209,19 +233,21 @@ impl Run<'_> {
         if epoch == LeaderEpoch::UNCHECKED {
             return Ok(false);
         }
+        if source.topic.is_tiered() {
+            // The leader knows no epochs below its local start, but the batches in the store have them.
+            return Ok(self.epoch_at(source, end - 1)?.is_some_and(|found| found != epoch));
+        }
         let (topic, partition) = (source.topic.name.as_str(), source.described.partition);
         let found = self.runtime.block_on(self.admin.epoch_end(topic, partition, epoch))?;
         Ok(found.is_none_or(|found| found.epoch != epoch || found.end.get() < end))
     }
 
-    fn is_intact(&self, source: &Source<'_>, segment: &Segment) -> bool {
-        let path = self.folder.segment(segment.run, source.at(), segment.base_offset);
-        read_segment(&path, segment, |_| Ok(())).is_ok()
-    }
-
-    fn has_file(&self, source: &Source<'_>, segment: &Segment) -> bool {
-        let path = self.folder.segment(segment.run, source.at(), segment.base_offset);
-        path.metadata().is_ok_and(|file| file.len() == segment.bytes)
+    /// The leader epoch of the batch with this offset; `None` if the batch was deleted, or is damaged.
+    fn epoch_at(&self, source: &Source<'_>, offset: i64) -> Result<Option<LeaderEpoch>, Failure> {
+        let from = source.position(offset, LeaderEpoch::UNCHECKED);
+        let read = self.admin.read_batches(source.topic.name.as_str(), from, 1);
+        let StoredBatches::Read(batches) = self.runtime.block_on(read)? else { return Ok(None) };
+        Ok(BatchReader::new(batches).next().and_then(Result::ok).map(|it| it.header.leader_epoch))
     }
 
     /// Adds batches to `copy` until it reaches `end`.
@@ -233,13 +259,17 @@ impl Run<'_> {
     ) -> Result<Result<Partition, Restart>, Failure> {
         let (at, has_earlier_files) = (source.at(), !copy.segments.is_empty());
         // The next run copies compacted and lost records again: tombstones may have expired, and damage may be repaired.
-        let (mut open, mut is_resumable) = (None, !source.config().cleanup_policy.compacts());
+        let mut is_resumable = !source.topic.config().cleanup_policy.compacts();
+        let mut open: Option<SegmentWriter<'_>> = None;
         let (started, mut next, mut is_compacted) = (Started::now(), None, false);
         while copy.log_end < end {
             let fetch = next.take().unwrap_or_else(|| self.fetch(source, &copy));
             let Some(batches) = self.receive(source, &copy, fetch)? else {
                 return Ok(Err(Restart::LogChanged));
             };
+            if let Some(full) = open.take_if(|writer| !writer.has_space_for(&batches)) {
+                self.close(at, full, &mut copy, is_resumable)?;
+            }
             let added = advance(&mut copy, &batches);
             let added = added.map_err(|reason| Failure::failed(format!("{source}: {reason}")))?;
             if added.is_compacted {
@@ -257,19 +287,14 @@ impl Run<'_> {
             let create = || SegmentWriter::create(self.folder, self.number, at, added.base_offset);
             let mut writer = open.take().map_or_else(create, Ok)?;
             writer.append(&batches, copy.log_end)?;
-            if writer.is_full() || copy.log_end >= end {
-                let segment = writer.close()?;
-                copy.segments.push(segment);
-                if is_resumable {
-                    self.journal.add(at, segment, copy.last_epoch)?;
-                }
-            } else {
-                open = Some(writer);
-            }
+            open = Some(writer);
             self.progress.advance(batches.len())?;
         }
+        if let Some(last) = open {
+            self.close(at, last, &mut copy, is_resumable)?;
+        }
         let elapsed_ms = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
-        if is_compacted && elapsed_ms > source.config().delete_retention_ms {
+        if is_compacted && elapsed_ms > source.topic.config().delete_retention_ms {
             self.progress.note(&format!(
                 "warning: {source}: the copy took longer than delete.retention.ms, so it may have keys that were deleted meanwhile"
             ));
@@ -277,15 +302,23 @@ impl Run<'_> {
         Ok(Ok(copy))
     }
 
+    /// Adds the file with which `copy` ends.
+    fn close(
+        &self,
+        at: TopicPartition,
+        writer: SegmentWriter<'_>,
+        copy: &mut Partition,
+        is_resumable: bool,
+    ) -> Result<(), Failure> {
+        let segment = writer.close()?;
+        copy.segments.push(segment);
+        if is_resumable { self.journal.add(at, segment, copy.last_epoch) } else { Ok(()) }
+    }
+
     /// Starts to fetch the batches after `copy`.
     fn fetch(&self, source: &Source<'_>, copy: &Partition) -> Fetch {
         let (admin, topic) = (self.admin.clone(), source.topic.name.clone());
-        let from = BatchPosition {
-            topic: source.topic.id,
-            partition: source.described.partition,
-            offset: Offset::new(copy.log_end),
-            last_epoch: LeaderEpoch::new(copy.last_epoch),
-        };
+        let from = source.position(copy.log_end, LeaderEpoch::new(copy.last_epoch));
         self.runtime
             .spawn(async move { admin.read_batches(topic.as_str(), from, FETCH_BYTES).await })
     }
@@ -317,4 +350,9 @@ impl Run<'_> {
         let (_, batch) = offsets_only(from, delta, LeaderEpoch::UNCHECKED, lost);
         Ok(Some(Bytes::copy_from_slice(&batch)))
     }
+}
+
+/// Fails if a check says nothing about its file, so that an outage of the store does not cause a new copy of everything.
+fn is_usable(checked: Result<(), FileError>) -> Result<bool, Failure> {
+    Ok(checked.err().map(FileError::damage).transpose()?.is_none())
 }

@@ -1,53 +1,58 @@
 //! `thalweg backup create`: makes a backup of a running cluster, or brings a backup up to date.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{ClusterId, TopicName};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::values::{count, printable, size};
+use thalweg_operations::values::{count, size};
 
 use super::copy::{Run, Source};
 use super::decided::await_markers;
 use super::folder::Folder;
 use super::inventory::{Inventory, export_access};
 use super::journal::Journal;
+use super::location::Location;
 use super::manifest::{Manifest, Partition, Topic};
 use super::progress::Progress;
-use super::summary::Summary;
+use super::summary::{Summary, first_names};
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
 
-/// The number of topics or groups that an error names.
-const NAMED_MAX: usize = 10;
+const WITHOUT_REMOTE_WARNING: &str = "warning: the older records of tiered topics are only in their store, so this backup \
+    does not protect them against the deletion of their topic, nor against the loss of the store";
 
 /// Options of `thalweg backup create`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "A later run with the same folder copies only new records, except those of compacted topics. Records \
+    after_help = "The folder or prefix must be empty, missing, or an earlier backup of this cluster.\n\
+    A later run copies only new records, except those of compacted topics. Records \
     that the cluster has deleted, such as by retention, leave the backup, too.\n\
     A run that fails or is interrupted leaves the former backup as it was, and the next run continues its work."
 )]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct CreateArgs {
-    /// The folder of the backup: empty, missing, or with an earlier backup of this cluster
-    folder: PathBuf,
     /// Back up only this topic; repeat the option for several (default: all topics)
     #[arg(long = "topic", value_name = "NAME", add = ArgValueCandidates::new(complete::topics))]
     topics: Vec<TopicName>,
     /// Leave out users, ACLs and quotas, which only `admin` and the super users may copy
     #[arg(long)]
     without_users: bool,
+    /// Leave out the records of tiered topics that are only in their store; a restore then needs that store
+    #[arg(long)]
+    without_remote: bool,
     /// Let the backup lose topics, groups, settings and users that this run does not copy, and records that the cluster has lost
     #[arg(long)]
     prune: bool,
     /// Go on after records that are damaged in the cluster, and mark them as lost
     #[arg(long)]
     skip_damaged: bool,
+    #[command(flatten)]
+    location: Location,
     #[command(flatten)]
     connect: Connect,
 }
@@ -57,9 +62,9 @@ impl CreateArgs {
         let runtime = runtime()?;
         let admin = runtime.block_on(async { self.connect.client() })?.admin();
         let cluster = runtime.block_on(admin.cluster_id())?;
-        let (folder, former) = Folder::open_to_write(&self.folder)?;
+        let (folder, former) = self.location.open_to_write()?;
         let former = former.as_ref();
-        self.check_cluster(former, cluster)?;
+        check_cluster(&folder, former, cluster)?;
         let started_at = wall_clock().get();
         let access =
             if self.without_users { None } else { runtime.block_on(export_access(&admin))? };
@@ -71,16 +76,19 @@ impl CreateArgs {
             let hidden_groups =
                 runtime.block_on(inventory.hidden_groups(&admin, &former.groups))?;
             check_complete(former, &inventory, &hidden_groups, access.is_some())?;
+            if self.without_remote {
+                check_keeps_history(former)?;
+            }
         }
 
         // After the groups were read: a transaction whose offsets are in the backup is decided by now.
         unfinished_commits.extend(runtime.block_on(await_markers(&admin, self.connect.timeout))?);
         warn(unfinished_commits, &inventory, console);
 
-        let sources = sources(&inventory, former);
+        let sources = sources(&inventory, former, self.without_remote);
         let log_starts = sources.iter().map(|it| (it.at(), it.described.log_start.get())).collect();
         let journal = Journal::open(&folder, cluster, former, &log_starts)?;
-        let number = journal.next_run();
+        let number = journal.run;
         let progress = Progress::new(sources.iter().map(Source::estimate).sum(), console);
         let run = Run {
             number,
@@ -108,23 +116,27 @@ impl CreateArgs {
             access: access.as_ref().map(|it| folder.write_access(number, it)).transpose()?,
             settings: inventory.settings.unwrap_or_default(),
         };
-        folder.commit(former, &manifest)?;
-        folder.remove_unused(Some(&manifest), [])?;
+        folder.commit(&manifest)?;
 
         let mut summary = Summary::of(&manifest, access.as_ref());
         summary.copied_bytes = Some(progress.bytes());
-        let result = format!("copied {} to {}", size(progress.bytes()), self.folder.display());
-        summary.print(&result, console)
+        if !summary.without_remote.is_empty() {
+            console.note(WITHOUT_REMOTE_WARNING);
+        }
+        summary.print(&format!("copied {} to {folder}", size(progress.bytes())), console)
     }
+}
 
-    fn check_cluster(&self, former: Option<&Manifest>, cluster: ClusterId) -> Result<(), Failure> {
-        let Some(former) = former.filter(|former| former.cluster != cluster) else { return Ok(()) };
-        Err(Failure::failed(format!(
-            "{} is a backup of cluster {}, and the brokers belong to cluster {cluster}: name another folder",
-            self.folder.display(),
-            former.cluster
-        )))
-    }
+fn check_cluster(
+    folder: &Folder,
+    former: Option<&Manifest>,
+    cluster: ClusterId,
+) -> Result<(), Failure> {
+    let Some(former) = former.filter(|former| former.cluster != cluster) else { return Ok(()) };
+    Err(Failure::failed(format!(
+        "{folder} is a backup of cluster {}, and the brokers belong to cluster {cluster}: name another folder",
+        former.cluster
+    )))
 }
 
 /// Names the parts that the backup will lack.
@@ -184,27 +196,45 @@ fn check_complete(
     } else {
         return Ok(());
     };
-    Err(Failure::failed(format!(
-        "nothing was changed, because the backup would lose {loss}\n  \
-         hint: back up into a new folder to keep them, or give them up with --prune"
-    )))
+    Err(would_lose(&loss))
 }
 
-fn first_names(names: &[String]) -> String {
-    printable(&names[..names.len().min(NAMED_MAX)].join(", "))
+/// Refuses to leave out the older records of tiered topics if the backup has them.
+fn check_keeps_history(former: &Manifest) -> Result<(), Failure> {
+    let whole = former.topics.iter().filter(|it| it.is_tiered() && !it.is_without_remote());
+    let whole: Vec<String> = whole.map(|topic| topic.name.to_string()).collect();
+    if whole.is_empty() {
+        return Ok(());
+    }
+    let (topics, named) = (count(whole.len(), "tiered topic"), first_names(&whole));
+    Err(would_lose(&format!("the older records of {topics} with --without-remote: {named}")))
+}
+
+fn would_lose(loss: &str) -> Failure {
+    Failure::failed(format!(
+        "nothing was changed, because the backup would lose {loss}\n  \
+         hint: back up into a new folder to keep them, or give them up with --prune"
+    ))
 }
 
 /// All partitions to copy, in the order of the inventory.
-fn sources<'a>(inventory: &'a Inventory, former: Option<&'a Manifest>) -> Vec<Source<'a>> {
+fn sources<'a>(
+    inventory: &'a Inventory,
+    former: Option<&'a Manifest>,
+    without_remote: bool,
+) -> Vec<Source<'a>> {
     let former = former.into_iter().flat_map(Manifest::partitions);
     let former: BTreeMap<_, &Partition> =
         former.map(|(_, at, it)| ((at.topic, at.partition), it)).collect();
     let mut sources = Vec::new();
     for (topic, described) in &inventory.topics {
-        sources.extend(described.partitions.iter().map(|described| Source {
-            topic,
-            described,
-            former: former.get(&(topic.id, described.partition)).copied(),
+        let is_without_remote = without_remote && topic.is_tiered();
+        sources.extend(described.partitions.iter().map(|described| {
+            let at = (topic.id, described.partition);
+            let local_bytes = u64::try_from(described.log_bytes).unwrap_or(0);
+            let whole_bytes = inventory.tiered_bytes.get(&at).filter(|_| !is_without_remote);
+            let bytes = whole_bytes.map_or(local_bytes, |whole| local_bytes.max(*whole));
+            Source { topic, described, bytes, is_without_remote, former: former.get(&at).copied() }
         }));
     }
     sources

@@ -7,7 +7,7 @@ use thalweg_broker::cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_broker::config::DEAD_LETTER_TOPIC;
 use thalweg_client::{
     Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
-    ErrorCode, GroupDetails, Offset, TopicId, TopicName,
+    ErrorCode, GroupDetails, Offset, PartitionIndex, TopicId, TopicName,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::QueueSettings;
@@ -21,6 +21,8 @@ const GROUPS_AT_ONCE: usize = 100;
 pub(super) struct Inventory {
     /// Each topic, still without partitions, and its description.
     pub(super) topics: Vec<(Topic, DescribedTopic)>,
+    /// The size of each tiered partition with its records in the store, where its leader knows that size.
+    pub(super) tiered_bytes: BTreeMap<(TopicId, PartitionIndex), u64>,
     pub(super) groups: Vec<Group>,
     /// The settings that were set for the whole cluster; `None` if this user may not read them.
     pub(super) settings: Option<BTreeMap<String, String>>,
@@ -48,7 +50,8 @@ impl Inventory {
                 if queue.is_some() { Some(describe_queue(admin, &name).await?) } else { None };
             groups.push(Group { name, offsets, queue });
         }
-        Ok(Self { topics, groups, settings: describe_settings(admin).await? })
+        let tiered_bytes = tiered_bytes(admin, &topics).await;
+        Ok(Self { topics, tiered_bytes, groups, settings: describe_settings(admin).await? })
     }
 
     /// The dead-letter topics of the queues that this run does not copy.
@@ -170,6 +173,21 @@ async fn describe_topics(
         topics.push(topic);
     }
     Ok(topics)
+}
+
+/// Never fails, because the sizes serve only the progress bar.
+async fn tiered_bytes(
+    admin: &Admin,
+    topics: &[(Topic, DescribedTopic)],
+) -> BTreeMap<(TopicId, PartitionIndex), u64> {
+    let mut sizes = BTreeMap::new();
+    for (topic, _) in topics.iter().filter(|(topic, _)| topic.is_tiered()) {
+        let tiers = admin.describe_tiers(topic.name.as_str()).await.unwrap_or_default();
+        sizes.extend(tiers.iter().filter_map(|it| {
+            Some(((topic.id, it.partition), it.remote_bytes?.saturating_add(it.backlog_bytes)))
+        }));
+    }
+    sizes
 }
 
 fn topic(described: &DescribedTopic) -> Result<Topic, Failure> {

@@ -5,15 +5,17 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use thalweg_broker::config::{TopicConfig, TopicOverrides};
 use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
 
-/// The format of a backup without queues, which every release reads.
+/// The format that every release reads.
 const FIRST_FORMAT: u32 = 1;
 
-/// The format with queues. Earlier releases refuse it, since they would restore a queue as a consumer group.
-const QUEUES_FORMAT: u32 = 2;
+/// The format with queues or tiered topics. Earlier releases refuse it, since they would restore a queue as a consumer group,
+/// and the local part of a tiered topic as the whole topic.
+const SECOND_FORMAT: u32 = 2;
 
 /// Ends the message about a manifest that is damaged or lost.
 pub(super) const REPLACE_HINT: &str =
@@ -23,8 +25,28 @@ pub(super) const REPLACE_HINT: &str =
 #[derive(Serialize, Deserialize)]
 struct Envelope<T> {
     format: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    claim: Option<Claim>,
+    /// 0 without a backup.
     crc32c: u32,
-    backup: T,
+    /// Only a file with a claim may lack it.
+    backup: Option<T>,
+}
+
+/// In a bucket, marks the run that has begun last, until that run stores its manifest.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Claim {
+    pub(super) run: u32,
+    /// Tells two runs apart that claim the same number at once.
+    random: u64,
+}
+
+/// The decoded content of the manifest's file.
+#[derive(Default)]
+pub(super) struct StoredManifest {
+    /// `None` until the first run is complete.
+    pub(super) manifest: Option<Manifest>,
+    pub(super) claim: Option<Claim>,
 }
 
 /// The one field that all formats have.
@@ -69,6 +91,9 @@ pub(super) struct Topic {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Partition {
+    /// Only with `--without-remote`: the log start in the cluster. The records from there to `log_start` are only in its store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) remote_start: Option<i64>,
     pub(super) log_start: i64,
     pub(super) log_end: i64,
     /// The highest leader epoch that the partition is known to have had.
@@ -123,13 +148,19 @@ pub(super) struct AccessFile {
     pub(super) crc32c: u32,
 }
 
-impl Manifest {
-    pub(super) fn encode(&self) -> String {
-        let format = if self.queues().next().is_some() { QUEUES_FORMAT } else { FIRST_FORMAT };
-        let envelope = Envelope { format, crc32c: self.checksum(), backup: self };
-        serde_json::to_string_pretty(&envelope).expect("all keys are texts") + "\n"
+impl Claim {
+    pub(super) fn new(run: u32) -> Self {
+        // Every parser of JSON keeps 53 bits.
+        Self { run, random: uuid::Uuid::new_v4().as_u64_pair().1 & ((1 << 53) - 1) }
     }
 
+    /// The manifest's file with this claim and the `former` backup.
+    pub(super) fn encode(self, former: Option<&Manifest>) -> String {
+        encode(former, Some(self))
+    }
+}
+
+impl StoredManifest {
     /// The error completes a sentence that begins with the file's name.
     pub(super) fn decode(text: &str) -> Result<Self, String> {
         let damaged = |error: serde_json::Error| {
@@ -137,23 +168,40 @@ impl Manifest {
             format!("is damaged, or no manifest of a backup: {error}{REPLACE_HINT}")
         };
         let Version { format } = serde_json::from_str(text).map_err(damaged)?;
-        if !(FIRST_FORMAT..=QUEUES_FORMAT).contains(&format) {
+        if !(FIRST_FORMAT..=SECOND_FORMAT).contains(&format) {
             return Err(format!(
-                "has format {format}, and this release reads the formats {FIRST_FORMAT} to {QUEUES_FORMAT}: use the release that wrote the backup"
+                "has format {format}, and this release reads the formats {FIRST_FORMAT} to {SECOND_FORMAT}: use the release that wrote the backup"
             ));
         }
-        let Envelope::<Self> { crc32c, backup, .. } =
+        let Envelope::<Manifest> { claim, crc32c, backup, .. } =
             serde_json::from_str(text).map_err(damaged)?;
-        if backup.checksum() != crc32c {
+        let is_intact = match &backup {
+            Some(backup) => backup.checksum() == crc32c,
+            None => claim.is_some() && crc32c == 0,
+        };
+        if !is_intact {
             return Err(format!(
                 "is damaged, or was edited: its checksum does not match{REPLACE_HINT}"
             ));
         }
-        if let Some((topic, at, _)) = backup.partitions().find(|(.., it)| !it.is_gapless()) {
+        if let Some((topic, at, _)) =
+            backup.iter().flat_map(Manifest::partitions).find(|(.., it)| !it.is_gapless())
+        {
             let (name, index) = (&topic.name, at.partition);
             return Err(format!("is damaged: the files of {name}:{index} leave out offsets"));
         }
-        Ok(backup)
+        Ok(Self { manifest: backup, claim })
+    }
+}
+
+impl Manifest {
+    pub(super) fn encode(&self) -> String {
+        encode(Some(self), None)
+    }
+
+    fn format(&self) -> u32 {
+        let is_newer = self.queues().next().is_some() || self.topics.iter().any(Topic::is_tiered);
+        if is_newer { SECOND_FORMAT } else { FIRST_FORMAT }
     }
 
     fn checksum(&self) -> u32 {
@@ -183,16 +231,37 @@ impl Manifest {
     }
 }
 
+impl Topic {
+    pub(super) fn config(&self) -> TopicConfig {
+        TopicConfig::resolve(&TopicOverrides::stored(self.defaults.clone()), &self.settings)
+    }
+
+    pub(super) fn is_tiered(&self) -> bool {
+        self.config().remote_storage_enable
+    }
+
+    /// Whether the backup has only the records that were on the disks.
+    pub(super) fn is_without_remote(&self) -> bool {
+        self.partitions.iter().any(|it| it.remote_start.is_some())
+    }
+}
+
 impl Partition {
     /// A partition without records, whose log begins and ends at `offset`.
     pub(super) const fn empty(offset: i64, leader_epoch: i32) -> Self {
         Self {
+            remote_start: None,
             log_start: offset,
             log_end: offset,
             leader_epoch,
             last_epoch: -1,
             segments: Vec::new(),
         }
+    }
+
+    /// The number of offsets that `--without-remote` has left out.
+    pub(super) fn remote_offsets(&self) -> u64 {
+        self.remote_start.map_or(0, |start| self.log_start.abs_diff(start))
     }
 
     /// Whether the segments cover all offsets from the log start to the log end.
@@ -202,6 +271,17 @@ impl Partition {
         let end = self.segments.iter().try_fold(base, follow);
         end == Some(self.log_end) && base >= 0 && (base..=self.log_end).contains(&self.log_start)
     }
+}
+
+/// The number of the last complete run, or 0.
+pub(super) fn last_run(manifest: Option<&Manifest>) -> u32 {
+    manifest.map_or(0, |it| it.run)
+}
+
+fn encode(backup: Option<&Manifest>, claim: Option<Claim>) -> String {
+    let (format, crc32c) = backup.map_or((SECOND_FORMAT, 0), |it| (it.format(), it.checksum()));
+    let envelope = Envelope { format, claim, crc32c, backup };
+    serde_json::to_string_pretty(&envelope).expect("all keys are texts") + "\n"
 }
 
 /// Ids and names, in the form in which they are printed.

@@ -42,8 +42,7 @@ pub(super) fn merge(
 ) -> Result<Segment, Failure> {
     let mut writer = SegmentWriter::create(folder, run, at, segments[0].base_offset)?;
     for segment in segments {
-        let path = folder.segment(segment.run, at, segment.base_offset);
-        read_segment(&path, segment, |batches| writer.append(batches, segment.end_offset))?;
+        read_segment(folder, at, segment, |batches| writer.append(batches, segment.end_offset))?;
     }
     writer.close()
 }

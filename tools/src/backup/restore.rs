@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use thalweg_broker::cluster::{Factor, RestoredTopic};
+use thalweg_broker::config::REMOTE_STORAGE_ENABLE;
 use thalweg_broker::coordinator::{CommittedOffset, Name};
 use thalweg_broker::{Restoration, RestoreError};
 use thalweg_client::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
@@ -13,7 +14,7 @@ use thalweg_operations::values::shell_word;
 use thalweg_protocol::TopicPartition;
 use thalweg_storage::AppendError;
 
-use super::folder::Folder;
+use super::location::Location;
 use super::manifest::{Manifest, Topic};
 use super::progress::Progress;
 use super::segment::read_segment;
@@ -27,19 +28,45 @@ use crate::console::Console;
     Each partition begins with one replica. Topics return to their replication factors when more brokers join."
 )]
 pub(crate) struct RestoreArgs {
-    /// The folder of the backup
-    folder: PathBuf,
     /// The data folder to write; it must be empty or missing
     #[arg(long, value_name = "FOLDER")]
     data_dir: PathBuf,
     /// The id of the broker
     #[arg(long, value_name = "ID", default_value_t = 1, value_parser = clap::value_parser!(i32).range(0..))]
     node_id: i32,
+    /// Make tiered topics ordinary topics, for a cluster without a store; they have only the records of the backup
+    #[arg(long)]
+    without_tiering: bool,
+    #[command(flatten)]
+    location: Location,
+}
+
+/// The purpose for which a restored cluster needs a store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StoreNeed {
+    Nothing,
+    /// Its disk has all records of its tiered topics, and keeps them until they are in a store.
+    Uploads,
+    /// Only the store of the original has the beginning of its tiered topics.
+    OlderRecords,
+}
+
+impl StoreNeed {
+    fn of(manifest: &Manifest) -> Self {
+        let mut tiered = manifest.topics.iter().filter(|it| it.is_tiered()).peekable();
+        if tiered.peek().is_none() {
+            Self::Nothing
+        } else if tiered.any(Topic::is_without_remote) {
+            Self::OlderRecords
+        } else {
+            Self::Uploads
+        }
+    }
 }
 
 impl RestoreArgs {
     pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (folder, manifest) = Folder::open_to_read(&self.folder)?;
+        let (folder, mut manifest) = self.location.open_to_read()?;
         if folder.contains(&self.data_dir) {
             return Err(Failure::failed(format!(
                 "{} is part of the backup, whose next update could delete it: name a folder outside",
@@ -49,11 +76,20 @@ impl RestoreArgs {
         let access = folder.read_access(&manifest)?;
         let mut summary = Summary::of(&manifest, access.as_ref());
         let access = access.unwrap_or_default();
+        if self.without_tiering {
+            for topic in &mut manifest.topics {
+                topic.settings.remove(REMOTE_STORAGE_ENABLE);
+            }
+        }
+        let store = StoreNeed::of(&manifest);
         let topics: BTreeMap<_, _> =
             manifest.topics.iter().map(|it| (it.id, restored(it))).collect();
 
         let mut restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))
             .map_err(|error| failure(&error))?;
+        if store == StoreNeed::OlderRecords {
+            restoration.await_store();
+        }
         for (name, queue) in manifest.queues() {
             restoration.add_queue(name);
             restoration.add_group_settings(name, queue.settings.clone());
@@ -66,8 +102,7 @@ impl RestoreArgs {
                 .create_log(&topics[&at.topic], at.partition, log_start)
                 .map_err(|error| failure(&error))?;
             for segment in &partition.segments {
-                let path = folder.segment(segment.run, *at, segment.base_offset);
-                read_segment(&path, segment, |batches| {
+                read_segment(&folder, *at, segment, |batches| {
                     log.append(batches).map_err(|error| failure(&error))?;
                     progress.advance(batches.len())
                 })?;
@@ -80,12 +115,7 @@ impl RestoreArgs {
         let cluster = restoration
             .finish(topics, logs, offsets, &access, &manifest.settings)
             .map_err(|error| nothing_restored(failure(&error)))?;
-        if manifest.settings.get("balance").is_some_and(|mode| mode == "off") {
-            console.note(
-                "warning: the backup has the setting balance=off, so topics keep a single replica when brokers join; \
-                 `thalweg cluster set balance=on` changes that",
-            );
-        }
+        warn(&manifest, store, console);
 
         summary.new_cluster = Some(cluster.to_string());
         let is_secured = access.user_count() + access.acl_count() > 0;
@@ -97,6 +127,32 @@ impl RestoreArgs {
             shell_word(&self.data_dir.display().to_string())
         );
         summary.print(&result, console)
+    }
+}
+
+/// Says what the new cluster needs besides its start.
+fn warn(manifest: &Manifest, store: StoreNeed, console: &mut Console) {
+    if manifest.settings.get("balance").is_some_and(|mode| mode == "off") {
+        console.note(
+            "warning: the backup has the setting balance=off, so topics keep a single replica when brokers join; \
+             `thalweg cluster set balance=on` changes that",
+        );
+    }
+    match store {
+        StoreNeed::Nothing if manifest.topics.iter().any(Topic::is_without_remote) => console.note(
+            "warning: the topics that were tiered lack their older records, which are only in the original's store",
+        ),
+        StoreNeed::Nothing => {}
+        StoreNeed::Uploads => console.note(
+            "warning: tiered topics keep all records on the disk until the cluster owns a store. Give the broker an empty \
+             prefix as tiering.url; or the original's, and run `thalweg remote attach` before any client writes. For a \
+             cluster without a store, restore with --without-tiering",
+        ),
+        StoreNeed::OlderRecords => console.note(
+            "warning: tiered topics get no leaders until the store with their older records is attached. Give the broker \
+             the original's tiering.url and run `thalweg remote attach`, with --take-over only if the original is gone. If \
+             that store is lost, restore with --without-tiering",
+        ),
     }
 }
 

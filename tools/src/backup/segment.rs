@@ -1,23 +1,17 @@
 //! Writes and reads the files with a partition's batches, which have the format of a broker's segments.
 
-use std::fs::File;
-use std::io::{Read, Write};
-use std::path::{Path, PathBuf};
-
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::{Batch, BatchReader};
 
-use super::folder::{Folder, cannot, create_file, create_folder, damaged, sync_folder};
+use super::folder::{Folder, segment_name};
 use super::manifest::Segment;
-
-/// The size from which the next batches go to a new file. Only whole files are removed when their records expire.
-const SEGMENT_BYTES: u64 = 256 << 20;
+use super::medium::{FileError, NewFile};
 
 /// The size of one read from a file.
-const READ_BYTES: usize = 1 << 20;
+const READ_BYTES: u64 = 4 << 20;
 
 /// Checks that a batch is intact and begins at `offset`. Returns the offset after the batch.
 pub(super) fn check_batch(batch: &Batch, offset: i64) -> Result<i64, String> {
@@ -30,89 +24,103 @@ pub(super) fn check_batch(batch: &Batch, offset: i64) -> Result<i64, String> {
 }
 
 /// Writes one file.
-pub(super) struct SegmentWriter {
-    folder: PathBuf,
-    path: PathBuf,
-    file: File,
+pub(super) struct SegmentWriter<'a> {
+    file: Box<dyn NewFile + 'a>,
+    bytes_max: u64,
     digest: Digest,
     segment: Segment,
 }
 
-impl SegmentWriter {
+impl<'a> SegmentWriter<'a> {
     pub(super) fn create(
-        backup: &Folder,
+        folder: &'a Folder,
         run: u32,
         at: TopicPartition,
         base_offset: i64,
     ) -> Result<Self, Failure> {
-        let (folder, path) = (backup.partition(run, at), backup.segment(run, at, base_offset));
-        create_folder(&folder)?;
         let segment = Segment { run, base_offset, end_offset: base_offset, bytes: 0, crc32c: 0 };
-        Ok(Self { file: create_file(&path)?, folder, path, digest: new_digest(), segment })
+        let file = folder.medium().create(&segment_name(at, &segment))?;
+        Ok(Self {
+            file,
+            bytes_max: folder.medium().file_bytes_max(),
+            digest: new_digest(),
+            segment,
+        })
     }
 
     /// Appends batches, after which the file ends at `end_offset`.
     pub(super) fn append(&mut self, batches: &[u8], end_offset: i64) -> Result<(), Failure> {
-        self.file.write_all(batches).map_err(cannot("write", &self.path))?;
+        self.file.append(batches)?;
         self.digest.update(batches);
         self.segment.bytes += batches.len() as u64;
         self.segment.end_offset = end_offset;
         Ok(())
     }
 
-    pub(super) const fn is_full(&self) -> bool {
-        self.segment.bytes >= SEGMENT_BYTES
+    pub(super) const fn has_space_for(&self, batches: &[u8]) -> bool {
+        self.segment.bytes + batches.len() as u64 <= self.bytes_max
     }
 
     /// Syncs the file and its name.
     pub(super) fn close(self) -> Result<Segment, Failure> {
-        self.file.sync_data().map_err(cannot("sync", &self.path))?;
-        sync_folder(&self.folder)?;
+        self.file.close()?;
         Ok(Segment { crc32c: checksum(&self.digest), ..self.segment })
+    }
+}
+
+/// Checks that a file exists, and has the right size.
+pub(super) fn check_size(
+    folder: &Folder,
+    at: TopicPartition,
+    segment: &Segment,
+) -> Result<(), FileError> {
+    let name = segment_name(at, segment);
+    match folder.medium().size(&name)? {
+        bytes if bytes == segment.bytes => Ok(()),
+        bytes => {
+            Err(folder
+                .damaged(&name, &format!("it has {bytes} bytes instead of {}", segment.bytes)))
+        }
     }
 }
 
 /// Passes the batches of a file to `visit`, several at a time. They are valid only if the whole function succeeds, because the
 /// file's checksum is compared last.
 pub(super) fn read_segment(
-    path: &Path,
+    folder: &Folder,
+    at: TopicPartition,
     segment: &Segment,
     mut visit: impl FnMut(&Bytes) -> Result<(), Failure>,
-) -> Result<(), Failure> {
-    let file = File::open(path).map_err(cannot("read", path))?;
-    let bytes = file.metadata().map_err(cannot("read", path))?.len();
-    if bytes != segment.bytes {
-        return Err(damaged(path, &format!("it has {bytes} bytes instead of {}", segment.bytes)));
-    }
-    let (mut offset, mut digest) = (segment.base_offset, new_digest());
+) -> Result<(), FileError> {
+    check_size(folder, at, segment)?;
+    let name = segment_name(at, segment);
+    let (mut position, mut offset, mut digest) = (0, segment.base_offset, new_digest());
     // The start of a batch that the last read has cut off.
     let mut rest = Bytes::new();
-    loop {
+    while position < segment.bytes {
         // Doubling keeps a batch of any size from being copied again and again.
-        let wanted = READ_BYTES.max(rest.len());
-        let mut buffer = Vec::with_capacity(rest.len() + wanted);
-        buffer.extend_from_slice(&rest);
-        let read = (&file).take(wanted as u64).read_to_end(&mut buffer);
-        if read.map_err(cannot("read", path))? == 0 {
-            break;
-        }
+        let end = segment.bytes.min(position + READ_BYTES.max(rest.len() as u64));
+        let mut buffer = rest.to_vec();
+        folder.medium().read(&name, position..end, &mut buffer)?;
+        position = end;
         let mut whole = Bytes::from(buffer);
         let mut batches = BatchReader::new(whole.clone());
         for batch in &mut batches {
             let batch = batch.map_err(|error| format!("the batch at offset {offset}: {error}"));
             let checked = batch.and_then(|batch| check_batch(&batch, offset));
-            offset = checked.map_err(|reason| damaged(path, &reason))?;
+            offset = checked.map_err(|reason| folder.damaged(&name, &reason))?;
         }
         rest = whole.split_off(whole.len() - batches.rest().len());
         digest.update(&whole);
-        visit(&whole)?;
+        visit(&whole).map_err(FileError::Interrupted)?;
     }
     if !rest.is_empty() || offset != segment.end_offset {
-        let end = segment.end_offset;
-        return Err(damaged(path, &format!("its batches end at offset {offset} instead of {end}")));
+        let reason =
+            format!("its batches end at offset {offset} instead of {}", segment.end_offset);
+        return Err(folder.damaged(&name, &reason));
     }
     if checksum(&digest) != segment.crc32c {
-        return Err(damaged(path, "its checksum does not match"));
+        return Err(folder.damaged(&name, "its checksum does not match"));
     }
     Ok(())
 }

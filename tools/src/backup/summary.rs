@@ -5,10 +5,13 @@ use thalweg_broker::cluster::ExportedAccess;
 use thalweg_client::TimestampMs;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::timestamp;
-use thalweg_operations::values::{count, size};
+use thalweg_operations::values::{count, printable, size};
 
 use super::manifest::Manifest;
 use crate::console::Console;
+
+/// The number of topics or groups that a message names.
+const NAMED_MAX: usize = 10;
 
 #[derive(Serialize)]
 pub(super) struct Summary {
@@ -21,12 +24,17 @@ pub(super) struct Summary {
     users: Option<usize>,
     acls: Option<usize>,
     quotas: Option<usize>,
+    /// The topics whose older records are only in their store.
+    pub(super) without_remote: Vec<String>,
+    remote_offsets: u64,
     pub(super) copied_bytes: Option<u64>,
     pub(super) new_cluster: Option<String>,
 }
 
 impl Summary {
     pub(super) fn of(manifest: &Manifest, access: Option<&ExportedAccess>) -> Self {
+        let without_remote = manifest.topics.iter().filter(|it| it.is_without_remote());
+        let remote_offsets = manifest.partitions().map(|(.., it)| it.remote_offsets());
         Self {
             cluster: manifest.cluster.to_string(),
             started_at: manifest.started_at,
@@ -37,6 +45,8 @@ impl Summary {
             users: access.map(ExportedAccess::user_count),
             acls: access.map(ExportedAccess::acl_count),
             quotas: access.map(ExportedAccess::quota_count),
+            without_remote: without_remote.map(|it| it.name.to_string()).collect(),
+            remote_offsets: remote_offsets.fold(0, u64::saturating_add),
             copied_bytes: None,
             new_cluster: None,
         }
@@ -56,6 +66,18 @@ impl Summary {
             parts.extend(number.map(|number| count(number, noun)));
         }
         console.line(&parts.join(", "))?;
+        if !self.without_remote.is_empty() {
+            console.line(&format!(
+                "without the records that are only in the store, at {} in {}: {}",
+                count(self.remote_offsets, "offset"),
+                count(self.without_remote.len(), "tiered topic"),
+                first_names(&self.without_remote)
+            ))?;
+        }
         Ok(console.line(result)?)
     }
+}
+
+pub(super) fn first_names(names: &[String]) -> String {
+    printable(&names[..names.len().min(NAMED_MAX)].join(", "))
 }

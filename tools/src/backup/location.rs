@@ -1,0 +1,94 @@
+//! The options that say where a backup is.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use thalweg_operations::failure::Failure;
+use thalweg_remote::{Backend, OpenError, StoreOptions};
+
+use super::bucket::Bucket;
+use super::disk::Disk;
+use super::folder::Folder;
+use super::manifest::Manifest;
+
+const HEADING: &str = "Store of a URL";
+
+/// A folder, or a URL with the settings of its store.
+#[derive(Debug, Args)]
+pub(super) struct Location {
+    #[arg(
+        value_name = "FOLDER|URL",
+        help = "The backup: a folder, or s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///FOLDER"
+    )]
+    folder: PathBuf,
+    /// The server of the bucket (default: the cloud's own server)
+    #[arg(long, value_name = "URL", help_heading = HEADING)]
+    store_endpoint: Option<String>,
+    /// The region of the bucket
+    #[arg(long, value_name = "NAME", help_heading = HEADING)]
+    store_region: Option<String>,
+    /// The CAs that have signed the server's certificate (default: those of the system)
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    store_ca_file: Option<PathBuf>,
+    /// The keys for the bucket, in lines such as `AWS_ACCESS_KEY_ID=...`
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    store_credentials_file: Option<PathBuf>,
+    /// Take credentials from the environment and from the cloud's metadata service
+    #[arg(long, help_heading = HEADING)]
+    store_cloud_identity: bool,
+    /// Allow an endpoint without TLS on another machine
+    #[arg(long, help_heading = HEADING)]
+    store_allow_cleartext: bool,
+}
+
+impl Location {
+    /// Opens a backup for another run, or begins a backup.
+    pub(super) fn open_to_write(&self) -> Result<(Folder, Option<Manifest>), Failure> {
+        match self.store()? {
+            Some((url, store)) => Bucket::open_to_write(url, store).map(Folder::with),
+            None => Disk::open_to_write(&self.folder).map(Folder::with),
+        }
+    }
+
+    /// Opens a complete backup.
+    pub(super) fn open_to_read(&self) -> Result<(Folder, Manifest), Failure> {
+        match self.store()? {
+            Some((url, store)) => Bucket::open_to_read(url, store).map(Folder::with),
+            None => Disk::open_to_read(&self.folder).map(Folder::with),
+        }
+    }
+
+    /// The URL and its store; `None` for a folder. A URL that passes has no secret, and may be shown.
+    fn store(&self) -> Result<Option<(&str, Backend)>, Failure> {
+        let url = self.folder.to_str().filter(|text| is_url(text));
+        let options = StoreOptions {
+            url: url.unwrap_or_default().to_owned(),
+            endpoint: self.store_endpoint.clone(),
+            region: self.store_region.clone(),
+            ca_file: self.store_ca_file.clone(),
+            credentials_file: self.store_credentials_file.clone(),
+            cloud_identity: self.store_cloud_identity,
+            allow_cleartext: self.store_allow_cleartext,
+        };
+        match url {
+            Some(url) => Ok(Some((url, Backend::open(&options).map_err(|it| refused(&it))?))),
+            None if options == StoreOptions::default() => Ok(None),
+            None => Err(Failure::usage(
+                "the options --store-… need a URL such as s3://BUCKET/PREFIX in place of the folder",
+            )),
+        }
+    }
+}
+
+fn is_url(text: &str) -> bool {
+    text.split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/'))
+}
+
+fn refused(error: &OpenError) -> Failure {
+    let spelled = |option: &str| format!("--store-{}", option.replace('_', "-"));
+    let switch = error.switch.map(|name| format!(" with {}", spelled(name))).unwrap_or_default();
+    Failure::usage(match error.option {
+        "url" => format!("the URL of the backup: {error}"),
+        option => format!("{}: {error}{switch}", spelled(option)),
+    })
+}
