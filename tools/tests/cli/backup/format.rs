@@ -1,15 +1,21 @@
 //! The backups in `tools/tests/golden/` pin the formats: every later release must restore them.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
+use bytes::Bytes;
+use serde_json::Value;
 use thalweg_harness::ask::describe;
 use thalweg_harness::{Broker, run, thalweg};
 
-use super::{files, restore};
+use super::{files, restore, values};
 use crate::groups::worker::{Worker, settings};
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup");
 const WITH_QUEUES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-queues");
+
+/// The objects of a backup `--without-remote`, whose second run was interrupted.
+const IN_BUCKET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-bucket");
 
 #[test]
 fn golden_backup_is_restored() {
@@ -41,4 +47,36 @@ fn golden_backup_with_a_queue_is_restored() {
     let expected = ["share.delivery.count.limit=9", "share.ordering=key"];
     assert_eq!(settings(&describe(&broker, "mail")), expected);
     Worker::of(&broker, "mail").take(&["three"]);
+}
+
+#[test]
+fn golden_backup_in_a_bucket_is_restored() {
+    let (folder, url) = (tempfile::tempdir().unwrap(), format!("file://{IN_BUCKET}"));
+    for backup in [&url, IN_BUCKET] {
+        let verified = run(thalweg().args(["backup", "verify", backup]), b"").good().stdout;
+        assert!(verified.contains("at 2 offsets in 1 tiered topic: events"), "{verified}");
+    }
+    let (data, arguments) = (folder.path().join("data"), ["--without-tiering", "--data-dir"]);
+    run(thalweg().args(["backup", "restore", &url]).args(arguments).arg(&data), b"").good();
+    assert_eq!(values(&Broker::start(&data), "events"), "three\n");
+}
+
+/// Asserts that the claim and the journal of an interrupted run have the forms of the golden files.
+pub fn assert_is_like_golden(objects: &BTreeMap<String, Bytes>) {
+    let golden = files(Path::new(IN_BUCKET)).into_iter().map(|path| {
+        let key = path.strip_prefix(IN_BUCKET).unwrap().to_str().unwrap().to_owned();
+        (key, std::fs::read(path).unwrap().into())
+    });
+    assert_eq!(forms(objects), forms(&golden.collect()));
+}
+
+/// The key of the first line of the journal, that line, and the claim, all without their numbers and ids.
+fn forms(objects: &BTreeMap<String, Bytes>) -> [String; 3] {
+    let (key, line) = objects.iter().find(|(key, _)| key.starts_with("journal/")).unwrap();
+    let manifest: Value = serde_json::from_slice(&objects["manifest.json"]).unwrap();
+    let mut line: Value = serde_json::from_slice(line).unwrap();
+    let (topic, cluster) = (line["topic"].take(), line["cluster"].take());
+    assert!(cluster.is_string());
+    [key.replace(topic.as_str().unwrap(), ""), line.to_string(), manifest["claim"].to_string()]
+        .map(|text| text.replace(|it: char| it.is_ascii_digit(), ""))
 }

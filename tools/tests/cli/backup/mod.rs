@@ -2,11 +2,15 @@
 //! later runs copy only what is new, and bad input loses nothing.
 
 mod access;
+mod buckets;
+mod disaster;
 mod format;
 mod queues;
 mod refusals;
 mod resuming;
 mod round_trip;
+mod store;
+mod tiered;
 
 use std::path::{Path, PathBuf};
 

@@ -69,7 +69,7 @@ impl OpenProduce {
     }
 
     /// Ends the input, and waits for the end of the command.
-    fn finish(mut self) -> Ran {
+    pub fn finish(mut self) -> Ran {
         drop(self.0.stdin.take());
         self.ended()
     }

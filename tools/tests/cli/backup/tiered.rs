@@ -1,0 +1,222 @@
+//! Backups of tiered topics, with their whole history or `--without-remote`, and their restores with and without a store.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use thalweg_harness::{Broker, Ran, copy_folder, until_blocking};
+
+use super::{Site, describe, values};
+use crate::transactions::OpenProduce;
+
+pub const CREATE: &str = "topic create events --partitions 1 --config remote.storage.enable=true";
+
+pub const QUICK: [&str; 4] = [
+    "tiering.upload_delay_ms=0",
+    "tiering.interval_ms=50ms",
+    "storage.retention_check_interval_ms=100ms",
+    "groups.offsets_partitions=1",
+];
+
+/// Waits until a field of the partition of `events` has a value. `run` runs a command.
+pub fn wait_for(run: &impl Fn(&str) -> Ran, field: &str, value: i64) {
+    until_blocking(&format!("{field} is {value}"), || {
+        let ran = run("topic describe events --output json");
+        let has_value = ran.code == 0 && ran.json()["partitions"][0][field] == value;
+        has_value.then_some(()).ok_or(ran)
+    });
+}
+
+/// Lets the records of `events` below `end`, which are all its records, leave the disk.
+pub fn move_to_store(run: &impl Fn(&str) -> Ran, end: i64) {
+    run("topic alter events --config local.retention.ms=1 --yes").good();
+    wait_for(run, "local_start", end);
+    run("topic alter events --config local.retention.ms=-2").good();
+}
+
+fn start(site: &Site, data: &str, store: &str) -> Broker {
+    fs::create_dir_all(site.path(store)).unwrap();
+    let url = format!("tiering.url=file://{}", site.path(store).display());
+    Broker::start_set(&site.path(data), &[&QUICK[..], &[&url]].concat(), &[])
+}
+
+fn line(broker: &Broker, words: &str) -> Ran {
+    broker.run(&words.split(' ').collect::<Vec<_>>())
+}
+
+/// `one` and `two` are only in the store, and `three` is on the disk.
+fn started() -> Site {
+    let mut site = Site::start();
+    site.broker = start(&site, "tiered", "store");
+    site.run(CREATE).good();
+    site.produce("events", "one\ntwo\n");
+    move_to_store(&|it| site.run(it), 2);
+    site.produce("events", "three\n");
+    site
+}
+
+fn restart(site: &mut Site) {
+    assert_eq!(site.broker.stop(), 0);
+    site.broker = start(site, "tiered", "store");
+}
+
+fn create(site: &Site, options: &str) -> Value {
+    site.run(&format!("backup create backup --output json {options}")).good().json()
+}
+
+#[test]
+fn whole_history_is_restored_without_a_store() {
+    let site = started();
+    assert_eq!(create(&site, "")["without_remote"], json!([]));
+    assert_eq!(site.manifest()["format"], 2);
+    let restore = site.run("backup restore backup --data-dir copy").good();
+    assert!(restore.stderr.contains("keep all records on the disk"), "{restore:?}");
+    let copy = Broker::start(&site.path("copy"));
+    copy.run_with(&["produce", "events"], b"new\n").good();
+    assert_eq!(values(&copy, "events"), "one\ntwo\nthree\nnew\n");
+    line(&copy, "topic delete-records events --before 1 --yes").good();
+    assert_eq!(values(&copy, "events"), "two\nthree\nnew\n");
+
+    let restore = site.run("backup restore backup --data-dir plain --without-tiering").good();
+    assert!(!restore.stderr.contains("store"), "{restore:?}");
+    let plain = Broker::start(&site.path("plain"));
+    assert_eq!(values(&plain, "events"), "one\ntwo\nthree\n");
+    assert!(!line(&plain, "topic describe events").good().stdout.contains("remote.storage.enable"));
+}
+
+#[test]
+fn whole_history_is_uploaded_to_a_new_store() {
+    let site = started();
+    create(&site, "");
+    site.run("backup restore backup --data-dir copy").good();
+    let copy = start(&site, "copy", "new-store");
+    move_to_store(&|it| line(&copy, it), 3);
+    assert_eq!(values(&copy, "events"), "one\ntwo\nthree\n");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn update_continues_below_the_local_start() {
+    let mut site = started();
+    let first = create(&site, "");
+    for value in ["four\n", "five\n"] {
+        restart(&mut site);
+        site.produce("events", value);
+    }
+    move_to_store(&|it| site.run(it), 5);
+    restart(&mut site);
+    let second = create(&site, "");
+    let added = second["bytes"].as_u64().unwrap() - first["bytes"].as_u64().unwrap();
+    assert_eq!(second["copied_bytes"], added);
+    assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\nthree\nfour\nfive\n");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn other_history_in_the_store_is_noticed() {
+    let mut site = started();
+    assert_eq!(site.broker.stop(), 0);
+    copy_folder(&site.path("tiered"), &site.path("older"));
+    // Without a store, the record reaches only the disk and the backup.
+    site.broker = Broker::start(&site.path("tiered"));
+    site.produce("events", "lost\n");
+    assert_eq!(site.broker.stop(), 0);
+    copy_folder(&site.path("store"), &site.path("other-store"));
+    site.broker = start(&site, "tiered", "other-store");
+    create(&site, "");
+
+    // The older copy gets a leader epoch that the backup does not have.
+    for _ in 0..2 {
+        assert_eq!(Broker::start(&site.path("older")).stop(), 0);
+    }
+    site.broker = start(&site, "older", "store");
+    site.produce("events", "four\nfive\n");
+    move_to_store(&|it| site.run(it), 5);
+    site.run("backup create backup").failed(1, &["events:0", "the cluster has lost"]);
+}
+
+#[test]
+fn without_remote_says_what_it_leaves_out() {
+    let site = started();
+    site.run("topic create plain").good();
+    let created = site.run("backup create backup --without-remote").good();
+    assert!(created.stderr.contains("the deletion of their topic"), "{created:?}");
+    let left_out = "only in the store, at 2 offsets in 1 tiered topic: events";
+    assert!(created.stdout.contains(left_out), "{created:?}");
+    let verified = site.run("backup verify backup --output json").good().json();
+    assert_eq!(
+        (&verified["without_remote"], &verified["remote_offsets"]),
+        (&json!(["events"]), &json!(2))
+    );
+
+    let restore = site.run("backup restore backup --data-dir plain --without-tiering").good();
+    assert!(restore.stderr.contains("lack their older records"), "{restore:?}");
+    assert_eq!(values(&Broker::start(&site.path("plain")), "events"), "three\n");
+
+    // Records that have moved to the store leave the backup, and do not count as missed.
+    site.produce("events", "four\n");
+    move_to_store(&|it| site.run(it), 4);
+    let updated = site.run("backup create backup --without-remote").good();
+    assert!(
+        !updated.stderr.contains("before any run") && site.segments().is_empty(),
+        "{updated:?}"
+    );
+}
+
+#[test]
+fn kind_of_backup_changes_without_a_silent_loss() {
+    let site = started();
+    create(&site, "--without-remote");
+    assert_eq!(create(&site, "")["remote_offsets"], 0);
+    assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\nthree\n");
+    site.run("backup create backup --without-remote")
+        .failed(1, &["the older records of 1 tiered topic", "--prune"]);
+    assert_eq!(create(&site, "--without-remote --prune")["remote_offsets"], 2);
+}
+
+#[test]
+fn restore_without_remote_awaits_the_store() {
+    let site = started();
+    create(&site, "--without-remote");
+    let restore = site.run("backup restore backup --data-dir copy").good();
+    assert!(restore.stderr.contains("get no leaders until"), "{restore:?}");
+    let copy = start(&site, "copy", "store");
+    assert!(line(&copy, "cluster check").stdout.contains("remote attach"));
+    assert_eq!(describe(&copy, "events")["partitions"][0]["leader"], -1);
+    line(&copy, "remote attach --yes").good();
+    assert_eq!(line(&copy, "consume events --timeout 1min").good().stdout, "one\ntwo\nthree\n");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn store_wins_over_the_aborts_of_a_restore() {
+    let site = started();
+    let open = OpenProduce::start(&site.broker, "import", "open");
+    create(&site, "");
+    site.run("backup create local --without-remote").good();
+    open.finish().good();
+    // The commit marker has the offset at which a restore writes its abort marker.
+    wait_for(&|it| site.run(it), "saved_end", 5);
+    for backup in ["backup", "local"] {
+        let data = format!("from-{backup}");
+        site.run(&format!("backup restore {backup} --data-dir {data}")).good();
+        let copy = start(&site, &data, "store");
+        line(&copy, "remote attach --yes").good();
+        let read = line(&copy, "consume events --timeout 1min").good().stdout;
+        assert_eq!(read, "one\ntwo\nthree\nopen\n", "{backup}");
+    }
+}
+
+#[test]
+fn attach_names_records_that_the_store_replaces() {
+    let site = started();
+    create(&site, "");
+    site.produce("events", "four\nfive\n");
+    wait_for(&|it| site.run(it), "saved_end", 5);
+    site.run("backup restore backup --data-dir copy").good();
+    let copy = start(&site, "copy", "store");
+    copy.run_with(&["produce", "events"], b"too\nearly\nwritten\n").good();
+    let attached = line(&copy, "remote attach --yes --output json").good().json();
+    assert_eq!(attached["replaced"][0]["topic"], "events");
+    let read = line(&copy, "consume events --timeout 1min").good().stdout;
+    assert_eq!(read, "one\ntwo\nthree\nfour\nfive\n");
+}
