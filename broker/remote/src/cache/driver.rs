@@ -170,7 +170,7 @@ impl Shared {
             );
             return Err(StoreError::new(Operation::Get, &key, Cause::TimedOut, detail).into());
         }
-        let displaced = state.misses.wait(position, waker);
+        let displaced = state.misses.wait(position, waker, self.now());
         drop(state);
         displaced.into_iter().for_each(Waker::wake);
         self.count(|metrics| metrics.cache_misses.increment(is_new.into()));

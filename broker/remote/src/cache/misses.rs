@@ -22,10 +22,21 @@ const ERROR_KEPT: Duration = Duration::from_secs(10);
 /// The time for which an error is repeated, so that a retrying reader cannot flood the store.
 const ERROR_REPEATED: Duration = Duration::from_secs(1);
 
+/// If the load after an error takes longer, its readers get that error again. Otherwise they would get empty responses for most
+/// of an outage, and never report it.
+const RETRY_AWAITED: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+struct Wait {
+    wakers: Vec<Waker>,
+    /// The error of the load before, with the time from which it counts again.
+    earlier: Option<(RemoteError, Monotonic)>,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Misses {
-    waiting: BTreeMap<Position, Vec<Waker>>,
-    /// Each error with the time at which it is forgotten.
+    waiting: BTreeMap<Position, Wait>,
+    /// Each error with the time from which a reader starts a new load. It is forgotten [`ERROR_KEPT`] after that time.
     failed: BTreeMap<Position, (RemoteError, Monotonic)>,
 }
 
@@ -39,8 +50,20 @@ impl Misses {
     }
 
     /// Returns a waker that has lost its place.
-    pub(super) fn wait(&mut self, position: Position, waker: &Waker) -> Option<Waker> {
-        let wakers = self.waiting.entry(position).or_default();
+    pub(super) fn wait(
+        &mut self,
+        position: Position,
+        waker: &Waker,
+        now: Monotonic,
+    ) -> Option<Waker> {
+        let Wait { wakers, .. } = self.waiting.entry(position).or_insert_with(|| {
+            let recent =
+                self.failed.remove(&position).filter(|(_, until)| now < until.plus(ERROR_KEPT));
+            Wait {
+                wakers: Vec::new(),
+                earlier: recent.map(|(error, _)| (error, now.plus(RETRY_AWAITED))),
+            }
+        });
         if !wakers.iter().any(|known| known.will_wake(waker)) {
             wakers.push(waker.clone());
         }
@@ -48,6 +71,9 @@ impl Misses {
     }
 
     pub(super) fn error(&mut self, position: Position, now: Monotonic) -> Option<RemoteError> {
+        if let Some(Wait { earlier: Some((error, from)), .. }) = self.waiting.get(&position) {
+            return (now >= *from).then(|| error.clone());
+        }
         let (error, until) = self.failed.get_mut(&position).filter(|(_, until)| now < *until)?;
         *until = now.plus(ERROR_REPEATED).min(*until);
         Some(error.clone())
@@ -60,10 +86,10 @@ impl Misses {
         error: Option<&RemoteError>,
         now: Monotonic,
     ) -> Vec<Waker> {
-        self.failed.retain(|_, (_, until)| now < *until);
+        self.failed.retain(|_, (_, until)| now < until.plus(ERROR_KEPT));
         let mut wakers = Vec::new();
         for (position, waiting) in self.waiting.extract_if(positions, |_, _| true) {
-            wakers.extend(waiting);
+            wakers.extend(waiting.wakers);
             self.failed
                 .extend(error.map(|error| (position, (error.clone(), now.plus(ERROR_KEPT)))));
         }

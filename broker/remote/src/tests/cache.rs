@@ -138,6 +138,24 @@ async fn hanging_store_gives_a_retriable_error() {
     bench.read(0).await.unwrap();
 }
 
+/// A consumer reports an outage only after errors without a pause, and takes an empty response for a success.
+#[tokio::test(start_paused = true)]
+async fn error_lasts_while_the_next_load_hangs() {
+    let bench = Bench::new(8);
+    let poll = || bench.cache.read(&bench.request(0, Purpose::Consumer), Waker::noop());
+    bench.fixture.store.set_hanging(true);
+    bench.read(0).await.unwrap_err();
+    sleep(Duration::from_secs(2)).await;
+    assert!(poll().unwrap().is_none(), "the store gets another chance");
+    for _ in 0..10 {
+        sleep(Duration::from_secs(2)).await;
+        assert_eq!(poll().unwrap_err().code(), ErrorCode::StorageOffline);
+    }
+    bench.fixture.store.set_hanging(false);
+    sleep(Duration::from_secs(20)).await;
+    bench.read(0).await.unwrap();
+}
+
 #[tokio::test(start_paused = true)]
 async fn damaged_block_names_the_next_good_offset() {
     let bench = Bench::new(8);
