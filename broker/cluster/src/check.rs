@@ -143,7 +143,8 @@ impl Check<'_> {
         let topics = tiering.claim().awaiting.len();
         if topics > 0 {
             let message = format!(
-                "{topics} tiered topics get no leaders until the store is attached: run `thalweg remote attach`"
+                "tiered topics ({topics}) get no leaders until the store is attached: run `thalweg remote attach --take-over`, \
+                 or for a drill leave out that option"
             );
             result.problems.push(Finding::new("store-awaited", message));
         }

@@ -60,7 +60,7 @@ impl TopicConfig {
         if self.cleanup_policy.compacts() {
             return Err(TopicConfigError::Together(
                 "remote.storage.enable=true cannot be combined with a cleanup.policy that includes compact, because records \
-                 in the store never change"
+                 in the store never change: set cleanup.policy=delete, or leave the topic untiered"
                     .to_owned(),
             ));
         }

@@ -27,7 +27,7 @@ pub(super) fn open(
         None => {
             let problem =
                 "a bucket needs credentials; name a credentials file, or allow the cloud identity";
-            return Err(OpenError::new("credentials_file", problem));
+            return Err(OpenError::new("credentials_file", problem).or_switch("cloud_identity"));
         }
     };
     let setup = Setup { options, name, endpoint, credentials };

@@ -28,11 +28,17 @@ pub struct OpenError {
     /// The name of a field of [`StoreOptions`].
     pub option: &'static str,
     pub problem: String,
+    /// The name of the switch that `problem` offers as its last remedy.
+    pub switch: Option<&'static str>,
 }
 
 impl OpenError {
     pub(super) fn new(option: &'static str, problem: impl Into<String>) -> Self {
-        Self { option, problem: problem.into() }
+        Self { option, problem: problem.into(), switch: None }
+    }
+
+    pub(super) fn or_switch(self, switch: &'static str) -> Self {
+        Self { switch: Some(switch), ..self }
     }
 }
 
@@ -91,7 +97,8 @@ impl StoreOptions {
             "http" if !is_loopback && !self.allow_cleartext => Err(OpenError::new(
                 "endpoint",
                 "http:// would send records unencrypted to another machine; use https://, or allow cleartext",
-            )),
+            )
+            .or_switch("allow_cleartext")),
             "http" | "https" => Ok(Some(url)),
             _ => Err(OpenError::new("endpoint", forms)),
         }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use thalweg_protocol::native::{AttachRemoteRequest, AttachRemoteResponse, ReplacedRecords};
 use thalweg_remote::{Part, Store, StoreError};
 
-use super::store::{described, objects, store_failed};
+use super::store::{described, in_time, objects, store_failed};
 use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::{Call, Checked, Guard, Permit, Started, Verdict};
 use crate::cluster::request::AttachStore;
@@ -22,8 +22,9 @@ impl Call for AttachRemoteRequest {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             let Self { take_over, ignore_catalog, validate_only } = self;
-            let newest = read_newest(&**objects(&services)?.store()).await;
-            let newest = newest.map_err(|error| store_failed(&error))?;
+            let store = &**objects(&services)?.store();
+            let read = async { read_newest(store).await.map_err(|error| store_failed(&error)) };
+            let newest = in_time(context.timeout, read).await?;
             let detail = format!(
                 "attach the store at catalog {} with take_over={take_over}, ignore_catalog={ignore_catalog}",
                 newest.as_ref().map_or_else(|| "none".to_owned(), |(name, _)| name.to_string()),

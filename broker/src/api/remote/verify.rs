@@ -8,7 +8,7 @@ use thalweg_protocol::{LeaderEpoch, TopicPartition};
 use thalweg_remote::{Chain, Depth, Objects, RemoteError};
 use tokio::time::Instant;
 
-use super::store::{objects, store_failed};
+use super::store::{in_time, objects, store_failed};
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 
 /// After this time no further object is begun.
@@ -22,7 +22,8 @@ impl Call for VerifyRemoteRequest {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
-        Started::pending(async move {
+        let timeout = context.timeout;
+        Started::pending(in_time(timeout, async move {
             let at = TopicPartition::new(self.topic, self.partition);
             let partition = services.table.get(at)?;
             partition.check_leads(LeaderEpoch::UNCHECKED)?;
@@ -36,7 +37,7 @@ impl Call for VerifyRemoteRequest {
             let objects = Objects::new(Arc::clone(objects(&services)?.store()), 0);
             let chain = Chain { log_start: chain.log_start.max(self.from), ..chain };
             let depth = if self.records { Depth::Records } else { Depth::Trailer };
-            let deadline = Instant::now() + STEP_MAX.min(context.timeout / 4);
+            let deadline = Instant::now() + STEP_MAX.min(timeout / 4);
             let oldest = match objects.oldest(&chain).await {
                 Ok(oldest) => oldest.objects,
                 // The objects that only a damaged list names cannot be reached.
@@ -54,7 +55,7 @@ impl Call for VerifyRemoteRequest {
                 }
             }
             Ok(response)
-        })
+        }))
     }
 }
 

@@ -39,8 +39,9 @@ pub(super) fn open_store(listening: &Listening) -> Result<Option<Cache>, StartEr
     Ok(Some(Cache::new(client, config.half_of_memory())))
 }
 
-fn invalid(OpenError { option, problem }: OpenError) -> StartError {
-    StartError::Store { option, problem }
+fn invalid(OpenError { option, problem, switch }: OpenError) -> StartError {
+    let switch = switch.map(|name| format!(" with tiering.{name}=true")).unwrap_or_default();
+    StartError::Store { option, problem: problem + &switch }
 }
 
 impl Parts {
