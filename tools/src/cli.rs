@@ -23,6 +23,7 @@ use crate::man;
 use crate::produce::ProduceArgs;
 use crate::queue::QueueCommand;
 use crate::ready::ReadyArgs;
+use crate::remote::RemoteCommand;
 use crate::republish::RepublishArgs;
 use crate::security::SecurityCommand;
 use crate::serve::ServeArgs;
@@ -99,6 +100,9 @@ enum Command {
     /// Back up a running cluster, verify the backup, and restore it as a new cluster
     #[command(subcommand)]
     Backup(BackupCommand),
+    /// Show, verify and attach the store of tiered topics
+    #[command(subcommand)]
+    Remote(RemoteCommand),
     /// Set up TLS and logins for a cluster, and renew its certificates
     #[command(subcommand)]
     Security(SecurityCommand),
@@ -159,6 +163,7 @@ impl Cli {
             Command::Transaction(command) => command.run(console),
             Command::Cluster(command) => command.run(console),
             Command::Backup(command) => command.run(console),
+            Command::Remote(command) => command.run(console),
             Command::Security(command) => command.run(console),
             Command::User(command) => command.run(console),
             Command::Acl(command) => command.run(console),

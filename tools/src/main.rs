@@ -32,6 +32,7 @@ mod produce;
 mod queue;
 mod reader;
 mod ready;
+mod remote;
 mod republish;
 mod runtime;
 mod schema_registry;

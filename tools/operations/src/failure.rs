@@ -123,6 +123,8 @@ const OTHER_RELEASE: &str = "`thalweg cluster status` shows the release of each 
 const NOT_READY: &str =
     "`thalweg cluster status` shows whether the controller and all leaders are there";
 
+const NO_STORAGE: &str = "`thalweg cluster status` shows the disks, and `thalweg remote status` the store of tiered topics";
+
 const NO_CONTROLLER: &str = "only that broker changes topics and elects leaders: start it again; if its disk is \
      lost, let another one take over with `thalweg cluster recover`";
 
@@ -135,6 +137,9 @@ const fn silence(last: &CallError) -> &'static str {
     match last {
         CallError::NoController { .. } => NO_CONTROLLER,
         CallError::NoMajority { .. } => NO_MAJORITY,
+        CallError::Refused { error, .. } if matches!(error.code, ErrorCode::StorageOffline) => {
+            NO_STORAGE
+        }
         CallError::Refused { .. } | CallError::NoLeader | CallError::NoCoordinator => NOT_READY,
         CallError::Unsupported { .. } => OTHER_RELEASE,
         _ => UNREACHABLE,
@@ -235,7 +240,9 @@ fn hint(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::InstanceInUse => {
             Some("end the other one, or give this one another name (`--instance`)")
         }
-        ErrorCode::Corrupt => Some("`thalweg log verify PATH` on the broker's machine says more"),
+        ErrorCode::Corrupt => Some(
+            "`thalweg log verify PATH` on the broker's machine says more, or for a tiered topic `thalweg remote verify --records`",
+        ),
         _ => None,
     }
 }

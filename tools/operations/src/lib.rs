@@ -21,6 +21,7 @@ pub mod publish;
 pub mod queues;
 pub mod read;
 mod remedy;
+pub mod remote;
 mod results;
 pub mod text;
 pub mod timestamp;

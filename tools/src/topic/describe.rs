@@ -4,6 +4,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{BrokerId, ConfigSource, DescribedTopic, PartitionIndex};
 use thalweg_operations::failure::Failure;
+use thalweg_operations::remote::{Tiers, is_tiered};
 use thalweg_operations::topics::{
     MINIMUM, SettingSources, TopicDescription, insync_replicas_min, lagging, placement, trouble,
 };
@@ -33,6 +34,7 @@ impl DescribeArgs {
         let mut topic = admin.describe_topic(&self.name).await?;
         let insync_replicas_min = insync_replicas_min(&topic);
         let sources = SettingSources::find(&admin, &topic).await;
+        let tiers = Tiers::find(&admin, &topic).await;
         if !self.all && !console.is_json() {
             // These decide when a write is acknowledged, so show their defaults, too.
             let is_replicated = topic.replication_factor() > 1;
@@ -40,10 +42,10 @@ impl DescribeArgs {
             topic.configs.retain(|it| it.source != ConfigSource::Default || is_vital(&it.key));
         }
         if console.is_json() {
-            console.json(&TopicDescription::of(topic, &sources))
+            console.json(&TopicDescription::of(topic, &sources, &tiers))
         } else {
             let lagging = lagging(&admin, &topic).await;
-            describe_table(topic, &sources, insync_replicas_min, &lagging, console)
+            describe_table(topic, &sources, &tiers, insync_replicas_min, &lagging, console)
         }
     }
 }
@@ -51,6 +53,7 @@ impl DescribeArgs {
 fn describe_table(
     topic: DescribedTopic,
     sources: &SettingSources,
+    tiers: &Tiers,
     insync_replicas_min: usize,
     lagging: &[(PartitionIndex, BrokerId)],
     console: &mut Console,
@@ -71,7 +74,7 @@ fn describe_table(
     ];
     let mut table = Table::new(&heads);
     let placement = placement(&topic);
-    let known = |number: i64| if number < 0 { "-".to_owned() } else { number.to_string() };
+    let tier_table = is_tiered(&topic).then(|| tier_table(&topic, tiers));
     for it in topic.partitions {
         let trouble = trouble(&it, insync_replicas_min, lagging);
         table.row([
@@ -89,6 +92,10 @@ fn describe_table(
         ]);
     }
     console.table(&table)?;
+    if let Some(table) = tier_table {
+        console.line("")?;
+        console.table(&table)?;
+    }
     for line in placement {
         console.line(&format!("\n{line}"))?;
     }
@@ -102,4 +109,23 @@ fn describe_table(
         console.table(&table)?;
     }
     Ok(())
+}
+
+fn tier_table(topic: &DescribedTopic, tiers: &Tiers) -> Table {
+    let mut table =
+        Table::new(&["#partition", "#local start", "#saved end", "#remote end", "#remote size"]);
+    for partition in topic.partitions.iter().map(|it| it.partition) {
+        table.row([
+            partition.to_string(),
+            known(tiers.local_start(partition).unwrap_or(-1)),
+            known(tiers.saved_end(partition).unwrap_or(-1)),
+            known(tiers.remote_end(partition).unwrap_or(-1)),
+            tiers.remote_bytes(partition).map_or_else(|| "-".to_owned(), values::size),
+        ]);
+    }
+    table
+}
+
+fn known(number: i64) -> String {
+    if number < 0 { "-".to_owned() } else { number.to_string() }
 }

@@ -19,6 +19,7 @@ mod examples;
 mod find;
 mod groups;
 mod queues;
+mod remote;
 mod screen;
 mod tour;
 mod transactions;

@@ -6,6 +6,7 @@ use thalweg_client::{DescribedPartition, DescribedTopic};
 
 use super::list::TopicNames;
 use super::sources::SettingSources;
+use crate::remote::Tiers;
 use crate::values;
 
 /// A topic with its partitions and all its settings.
@@ -39,6 +40,14 @@ pub struct PartitionDescription {
     pub high_watermark: i64,
     pub log_end: i64,
     pub log_bytes: i64,
+    /// Of a tiered topic: the first offset on the leader's disk.
+    pub local_start: Option<i64>,
+    /// Of a tiered topic: the store has the records below this offset.
+    pub remote_end: Option<i64>,
+    /// Of a tiered topic: the catalog lists the records below this offset, so the disks may delete them.
+    pub saved_end: Option<i64>,
+    /// Of a tiered topic: the size of its records in the store.
+    pub remote_bytes: Option<u64>,
     /// The reason why the offsets and the size are -1.
     pub error: Option<String>,
 }
@@ -53,7 +62,7 @@ pub struct TopicSetting {
 }
 
 impl TopicDescription {
-    pub fn of(topic: DescribedTopic, sources: &SettingSources) -> Self {
+    pub fn of(topic: DescribedTopic, sources: &SettingSources, tiers: &Tiers) -> Self {
         let partition = |it: DescribedPartition| PartitionDescription {
             partition: it.partition.get(),
             leader: it.leader.get(),
@@ -67,6 +76,10 @@ impl TopicDescription {
             high_watermark: it.high_watermark.get(),
             log_end: it.log_end.get(),
             log_bytes: it.log_bytes,
+            local_start: tiers.local_start(it.partition),
+            remote_end: tiers.remote_end(it.partition),
+            saved_end: tiers.saved_end(it.partition),
+            remote_bytes: tiers.remote_bytes(it.partition),
             error: it.error.map(|error| error.to_string()),
         };
         let replication_factor = topic.replication_factor();

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use thalweg_base::config::{Defaults, TopicConfig, TopicOverrides};
+use thalweg_base::config::{Defaults, REMOTE_STORAGE_ENABLE, TopicConfig, TopicOverrides};
 use thalweg_client::{
     Admin, ConfigSource, DescribedPartition, DescribedTopic, Offset, OffsetQuery, TimestampMs,
 };
@@ -15,13 +15,15 @@ use super::alter::TopicChange;
 use super::count::RecordCount;
 use super::units::Quantity;
 use crate::clock::wall_clock;
+use crate::remote::Tiers;
 use crate::{Failure, values};
 
 /// The settings that decide which records a topic keeps.
-const DECISIVE: [&str; 5] = [
+const DECISIVE: [&str; 6] = [
     "cleanup.policy",
     "delete.retention.ms",
     "min.compaction.lag.ms",
+    REMOTE_STORAGE_ENABLE,
     "retention.bytes",
     "retention.ms",
 ];
@@ -39,6 +41,7 @@ enum Restriction {
     Size { bytes: u64 },
     Compaction,
     EarlierCompaction,
+    NoTiering,
 }
 
 /// One sentence for each way in which the change deletes records of one of these topics.
@@ -93,7 +96,9 @@ fn decisive<'a>(
     set: impl Iterator<Item = (&'a str, &'a str)>,
     resets: impl Iterator<Item = &'a str>,
 ) -> NewValues {
-    let all = set.map(|(key, value)| (key, Some(value))).chain(resets.map(|key| (key, None)));
+    // No default makes an existing topic tiered.
+    let resets = resets.map(|key| (key, (key == REMOTE_STORAGE_ENABLE).then_some("false")));
+    let all = set.map(|(key, value)| (key, Some(value))).chain(resets);
     let decisive = all.filter(|(key, _)| DECISIVE.contains(key));
     decisive.map(|(key, value)| (key.to_owned(), value.map(str::to_owned))).collect()
 }
@@ -150,7 +155,11 @@ fn restrictions(before: &TopicConfig, after: &TopicConfig) -> Vec<Restriction> {
     };
     let age = lowered(|it| it.retention_ms).map(|ms| Restriction::Age { ms });
     let size = lowered(|it| it.retention_bytes).map(|bytes| Restriction::Size { bytes });
-    [age, size, compaction].into_iter().flatten().collect()
+    let ends_tiering = before.remote_storage_enable && !after.remote_storage_enable;
+    [age, size, compaction, ends_tiering.then_some(Restriction::NoTiering)]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restriction) -> String {
@@ -163,7 +172,13 @@ async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restrictio
             format!("keeps records for only {limit}: it loses {} now", older.at_most())
         }
         Restriction::Size { bytes } => {
-            let sizes = topic.partitions.iter().filter_map(|it| u64::try_from(it.log_bytes).ok());
+            let tiers = Tiers::find(admin, topic).await;
+            let sizes = topic.partitions.iter().filter_map(|it| {
+                Some(
+                    u64::try_from(it.log_bytes).ok()?
+                        + tiers.remote_bytes(it.partition).unwrap_or(0),
+                )
+            });
             let effect = match sizes.map(|size| size.saturating_sub(bytes)).sum::<u64>() {
                 0 => "none is that large yet".to_owned(),
                 excess => {
@@ -177,6 +192,16 @@ async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restrictio
         }
         Restriction::EarlierCompaction => {
             "loses outdated records or tombstones earlier than before".to_owned()
+        }
+        Restriction::NoTiering => {
+            let tiers = Tiers::find(admin, topic).await;
+            let only_remote = RecordCount::below(topic, |it: &DescribedPartition| {
+                Some(tiers.local_start(it.partition).map_or(it.high_watermark, Offset::new))
+            });
+            if only_remote.is_zero() {
+                return "stops being tiered: the disks still have all its records".to_owned();
+            }
+            format!("stops being tiered: it loses {} now", only_remote.at_most())
         }
     }
 }
@@ -195,7 +220,7 @@ async fn older_than(admin: &Admin, topic: &DescribedTopic, ms: u64) -> RecordCou
 
 #[cfg(test)]
 mod tests {
-    use super::Restriction::{Age, Compaction, EarlierCompaction, Size};
+    use super::Restriction::{Age, Compaction, EarlierCompaction, NoTiering, Size};
     use super::*;
 
     fn config(settings: &str) -> TopicConfig {
@@ -219,6 +244,8 @@ mod tests {
             (compact, "cleanup.policy=compact retention.ms=1", None),
             (compact, "cleanup.policy=compact delete.retention.ms=1", Some(EarlierCompaction)),
             ("", "delete.retention.ms=1", None),
+            ("", "remote.storage.enable=true", None),
+            ("remote.storage.enable=true", "remote.storage.enable=false", Some(NoTiering)),
         ] {
             let found = restrictions(&config(before), &config(after));
             assert_eq!(found, Vec::from_iter(expected), "from {before:?} to {after:?}");

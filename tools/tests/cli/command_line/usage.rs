@@ -8,7 +8,7 @@ fn usage(args: &[&str], texts: &[&str]) {
 
 #[test]
 fn help_and_version_are_no_errors() {
-    let commands: [&[&str]; 34] = [
+    let commands: [&[&str]; 37] = [
         &[],
         &["serve"],
         &["topic"],
@@ -31,6 +31,9 @@ fn help_and_version_are_no_errors() {
         &["transaction", "describe"],
         &["transaction", "abort"],
         &["cluster", "status"],
+        &["remote", "status"],
+        &["remote", "verify"],
+        &["remote", "attach"],
         &["user", "add"],
         &["user", "can"],
         &["acl", "add"],

@@ -1,4 +1,4 @@
-//! The routes that show the cluster: its brokers, moves, transactions, users and rights.
+//! The routes that show the cluster: its brokers, moves, store, transactions, users and rights.
 
 use axum::Json;
 use axum::http::StatusCode;
@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_operations::access::{self, ListedUser};
 use thalweg_operations::cluster::{self, ClusterStatus, MoveList};
+use thalweg_operations::remote::{self, StoreStatus};
 use thalweg_operations::transactions::{self, ShownTransaction};
 
 use super::parameters::NoParameters;
@@ -22,6 +23,12 @@ pub(super) fn routes() -> Vec<Route> {
         Route::get("/v1/cluster/moves", moves)
             .named("listMoves", "Show the moves and drains that are under way")
             .response::<MoveList>(StatusCode::OK),
+        Route::get("/v1/remote", store)
+            .named(
+                "describeRemote",
+                "Show the store, and the size and backlog of each tiered topic",
+            )
+            .response::<StoreStatus>(StatusCode::OK),
         Route::get("/v1/transactions", list_transactions)
             .named("listTransactions", "List the open transactions, the oldest first")
             .query::<Transactions>()
@@ -38,6 +45,10 @@ async fn status(caller: Caller, _: Query<NoParameters>) -> Result<Json<ClusterSt
 
 async fn moves(caller: Caller, _: Query<NoParameters>) -> Result<Json<MoveList>, HttpError> {
     Ok(Json(MoveList::of(&cluster::moves(&caller.client().admin()).await?)))
+}
+
+async fn store(caller: Caller, _: Query<NoParameters>) -> Result<Json<StoreStatus>, HttpError> {
+    Ok(Json(remote::status(&caller.client().admin()).await?))
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use schemars::JsonSchema;
 use serde::Deserialize;
+use thalweg_operations::remote::Tiers;
 use thalweg_operations::topics::{
     self, ListedTopic, NewStart, SettingSources, TopicChange, TopicCreation, TopicDescription,
     TopicDone, TopicRequest,
@@ -66,7 +67,8 @@ async fn describe(
     let admin = caller.client().admin();
     let topic = admin.describe_topic(&topic).await?;
     let sources = SettingSources::find(&admin, &topic).await;
-    Ok(Json(TopicDescription::of(topic, &sources)))
+    let tiers = Tiers::find(&admin, &topic).await;
+    Ok(Json(TopicDescription::of(topic, &sources, &tiers)))
 }
 
 async fn alter(

@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use thalweg_client::{BrokerId, DescribedPartition, DescribedTopic};
 use thalweg_operations::monitor::{Metric, Rate};
+use thalweg_operations::remote::{Tiers, is_tiered};
 use thalweg_operations::{topics, values};
 
 use super::{add_partitions, delete_records};
@@ -17,6 +18,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<usize>) -> Markup {
     let lagging = topics::lagging(&viewer.client.admin(), topic).await;
+    let tiers = Tiers::find(&viewer.client.admin(), topic).await;
     let minimum = topics::insync_replicas_min(topic);
     let trouble = |partition| (partition, topics::trouble(partition, minimum, &lagging));
     let mut rows: Vec<_> = topic.partitions.iter().map(trouble).collect();
@@ -59,7 +61,30 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<us
                 (ui::chart("Bytes per second", &[("written", series(Metric::TopicBytes))]))
             }
             (ui::section("Partitions", &html! {}, &table))
+            @if is_tiered(topic) {
+                (ui::section("Tiered storage", &html! {}, &tier_table(paging.slice(&rows), &tiers)))
+            }
         }
+    }
+}
+
+fn tier_table(rows: &[(&DescribedPartition, String)], tiers: &Tiers) -> Markup {
+    html! {
+        div.scroll { table #tiers {
+            thead { tr {
+                th.num { "Partition" } th.num { "Local start" } th.num.wide { "Saved end" }
+                th.num { "Remote end" } th.num { "Remote size" }
+            } }
+            tbody { @for partition in rows.iter().map(|(it, _)| it.partition) {
+                tr {
+                    td.num { (partition.get()) }
+                    td.num { (ui::number(tiers.local_start(partition))) }
+                    td.num.wide { (ui::number(tiers.saved_end(partition))) }
+                    td.num { (ui::number(tiers.remote_end(partition))) }
+                    td.num { (ui::size(tiers.remote_bytes(partition).map_or(-1, u64::cast_signed))) }
+                }
+            } }
+        } }
     }
 }
 

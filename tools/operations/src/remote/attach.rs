@@ -1,0 +1,107 @@
+//! Attaches the store after a loss of metadata, or to a new cluster, and says what that changes.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use thalweg_client::{Admin, AttachRemote};
+
+use super::status::StoreCatalog;
+use super::tiers::offsets_of;
+use crate::clock::wall_clock;
+use crate::{Failure, values};
+
+#[derive(Clone, Copy, Debug)]
+pub struct AttachOptions {
+    /// Whether the cluster writes to the store afterwards.
+    pub take_over: bool,
+    /// Whether the cluster keeps its own lists of objects, whatever the newest catalog is.
+    pub ignore_catalog: bool,
+    /// Whether the effect is only computed.
+    pub dry_run: bool,
+}
+
+/// The effect of [`attach`].
+#[derive(Clone, Debug, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts in a JSON document")]
+pub struct Attachment {
+    pub dry_run: bool,
+    /// False if the cluster owns the store already.
+    pub changed: bool,
+    pub take_over: bool,
+    /// The newest catalog in the store, if it can be read.
+    pub catalog: Option<StoreCatalog>,
+    /// Whether the catalog replaces the cluster's lists of objects.
+    pub adopted: bool,
+    /// The number of tiered partitions afterwards.
+    pub partitions: u32,
+    pub created_topics: Vec<String>,
+    /// The topics of the catalog that this cluster has deleted.
+    pub skipped_topics: Vec<String>,
+    pub replaced: Vec<ReplacedRecords>,
+}
+
+/// Offsets at which records of this cluster may be lost.
+#[derive(Clone, Debug, Serialize)]
+pub struct ReplacedRecords {
+    pub topic: String,
+    pub partition: i32,
+    pub start: i64,
+    pub end: i64,
+}
+
+pub async fn attach(admin: &Admin, options: AttachOptions) -> Result<Attachment, Failure> {
+    let AttachOptions { take_over, ignore_catalog, dry_run } = options;
+    let how = AttachRemote::new().take_over(take_over).ignore_catalog(ignore_catalog);
+    let effect =
+        if dry_run { admin.validate_attach(how).await? } else { admin.attach_remote(how).await? };
+    let replaced = effect.replaced.into_iter().map(|it| ReplacedRecords {
+        topic: it.topic,
+        partition: it.partition.get(),
+        start: it.offsets.start.get(),
+        end: it.offsets.end.get(),
+    });
+    Ok(Attachment {
+        dry_run,
+        changed: effect.is_changed,
+        take_over,
+        catalog: effect.catalog.map(|it| StoreCatalog::new(&it.name, it.time, wall_clock())),
+        adopted: effect.is_adopted,
+        partitions: effect.partitions,
+        created_topics: effect.created_topics,
+        skipped_topics: effect.skipped_topics,
+        replaced: replaced.collect(),
+    })
+}
+
+impl Attachment {
+    /// One sentence for each effect, and for each partition that may lose records.
+    pub fn effects(&self) -> Vec<String> {
+        if !self.changed {
+            return Vec::new();
+        }
+        let partitions = values::count(self.partitions, "tiered partition");
+        let mut effects = vec![match self.catalog.as_ref().filter(|_| self.adopted) {
+            Some(StoreCatalog { name, age_ms }) => {
+                let age = values::age(Duration::from_millis(*age_ms));
+                format!(
+                    "The cluster continues {partitions} from catalog {name}, which is {age} old."
+                )
+            }
+            None => format!("The cluster continues {partitions} from its own lists of objects."),
+        }];
+        effects.extend(
+            self.created_topics.iter().map(|it| format!("Topic {it} is created from the catalog.")),
+        );
+        effects.extend(self.skipped_topics.iter().map(|it| format!("Topic {it} stays deleted.")));
+        effects.extend(self.replaced.iter().map(|it| {
+            let offsets = offsets_of(&it.topic, it.partition, it.start..it.end);
+            format!("This cluster may lose its own records at {offsets}.")
+        }));
+        effects.push(String::from(if self.take_over {
+            "The cluster writes to the store, and deletes objects there. Any other cluster with this store stops its uploads."
+        } else {
+            "The cluster only reads the store, and keeps new records on its disks; --take-over makes it the owner."
+        }));
+        effects
+    }
+}

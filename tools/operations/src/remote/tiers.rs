@@ -1,0 +1,59 @@
+//! The parts of a topic's partitions that are on the disks and in the store.
+
+use std::ops::Range;
+
+use thalweg_base::config::REMOTE_STORAGE_ENABLE;
+use thalweg_client::{Admin, DescribedTopic, Offset, PartitionIndex, PartitionTiers};
+
+use crate::values;
+
+/// The reports of the leaders of one topic, by partition. Empty unless the topic is tiered.
+#[derive(Clone, Debug, Default)]
+pub struct Tiers(Vec<PartitionTiers>);
+
+impl Tiers {
+    /// Never fails, because the rest of a topic's description must not depend on it.
+    pub async fn find(admin: &Admin, topic: &DescribedTopic) -> Self {
+        if !is_tiered(topic) {
+            return Self::default();
+        }
+        Self(admin.describe_tiers(&topic.name).await.unwrap_or_default())
+    }
+
+    fn of(&self, partition: PartitionIndex) -> Option<&PartitionTiers> {
+        self.0.get(self.0.binary_search_by_key(&partition, |it| it.partition).ok()?)
+    }
+
+    pub fn local_start(&self, partition: PartitionIndex) -> Option<i64> {
+        Some(self.of(partition)?.local_start.get())
+    }
+
+    pub fn remote_end(&self, partition: PartitionIndex) -> Option<i64> {
+        self.of(partition)?.remote_end.map(Offset::get)
+    }
+
+    pub fn saved_end(&self, partition: PartitionIndex) -> Option<i64> {
+        self.of(partition)?.saved_end.map(Offset::get)
+    }
+
+    pub fn remote_bytes(&self, partition: PartitionIndex) -> Option<u64> {
+        self.of(partition)?.remote_bytes
+    }
+}
+
+pub fn is_tiered(topic: &DescribedTopic) -> bool {
+    is_on(topic, REMOTE_STORAGE_ENABLE)
+}
+
+pub(super) fn is_on(topic: &DescribedTopic, key: &str) -> bool {
+    topic.configs.iter().any(|it| it.key == key && it.value == "true")
+}
+
+/// Names a range as `offsets 10 to 19 of events:0`.
+pub(super) fn offsets_of(topic: &str, partition: i32, offsets: Range<i64>) -> String {
+    let partition = values::partitions([(topic, partition)]);
+    match (offsets.start, offsets.end - 1) {
+        (first, last) if first == last => format!("offset {first} of {partition}"),
+        (first, last) => format!("offsets {first} to {last} of {partition}"),
+    }
+}

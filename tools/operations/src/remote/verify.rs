@@ -1,0 +1,175 @@
+//! Has the leaders check the objects of tiered topics, in short steps.
+
+use std::ops::Range;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use serde::Serialize;
+use thalweg_client::{Admin, DescribedTopic, Offset, PartitionTiers};
+
+use super::tiers::{is_tiered, offsets_of};
+use crate::{Failure, FailureKind, values};
+
+/// The number of partitions that are checked at a time.
+const PARTITIONS_MAX: usize = 4;
+
+/// The result of [`verify`].
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Verification {
+    /// Whether everything was checked, and is intact.
+    pub ok: bool,
+    pub partitions: usize,
+    pub objects: u64,
+    pub bytes: u64,
+    pub damaged: Vec<DamagedObject>,
+    /// The partitions that were not checked, because no leader has answered.
+    pub unchecked: Vec<UncheckedPartition>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct DamagedObject {
+    pub topic: String,
+    pub partition: i32,
+    /// The name below the prefix of the store.
+    pub key: String,
+    /// The first offset that cannot be read.
+    pub start: i64,
+    /// The offset after the last offset that cannot be read.
+    pub end: i64,
+    pub problem: String,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct UncheckedPartition {
+    pub topic: String,
+    pub partition: i32,
+}
+
+/// The work of one step. Progress counts offsets, because a new leader may not know the size of its objects yet.
+#[derive(Clone, Copy, Debug)]
+pub struct VerifyProgress {
+    pub offsets: u64,
+    /// The offsets of all steps together.
+    pub offsets_total: u64,
+}
+
+/// Checks the trailers of the objects that exist now, and with `records` all their bytes. Without a `topic`, checks all tiered
+/// topics that the user may describe. Fails if the store fails; damage is a result.
+pub async fn verify(
+    admin: &Admin,
+    topic: Option<&str>,
+    records: bool,
+    progress: impl Fn(VerifyProgress),
+) -> Result<Verification, Failure> {
+    let topics = tiered_topics(admin, topic).await?;
+    let mut led = match topic {
+        Some(name) => admin.describe_tiers(name).await?,
+        None => admin.remote_status().await?.partitions,
+    };
+    // A topic may have been created since the list of topics.
+    led.retain(|it| topics.binary_search_by(|topic| topic.name.cmp(&it.topic)).is_ok());
+    let offsets_total = led.iter().map(|it| length(&stored(it))).sum();
+    let advance = |offsets| progress(VerifyProgress { offsets, offsets_total });
+    let checks = led.iter().map(|partition| verify_partition(admin, partition, records, &advance));
+    let parts: Vec<_> = stream::iter(checks).buffer_unordered(PARTITIONS_MAX).try_collect().await?;
+
+    let mut all = Verification { unchecked: unchecked(&topics, &led), ..Verification::default() };
+    for part in parts {
+        all.partitions += 1;
+        all.objects += part.objects;
+        all.bytes += part.bytes;
+        all.damaged.extend(part.damaged);
+    }
+    all.damaged.sort_by_key(|it| (it.topic.clone(), it.partition, it.start));
+    all.ok = all.damaged.is_empty() && all.unchecked.is_empty();
+    Ok(all)
+}
+
+impl Verification {
+    /// One sentence for each finding, followed by the remedy for damage.
+    pub fn findings(&self) -> Vec<String> {
+        let damaged = self.damaged.iter().map(|it| {
+            let offsets = offsets_of(&it.topic, it.partition, it.start..it.end);
+            format!("{offsets} cannot be read from /{}: {}", it.key, it.problem)
+        });
+        let mut findings: Vec<_> = damaged.collect();
+        if !findings.is_empty() {
+            findings.push(
+                "Put these objects back from a copy or an earlier version, and remove any expiry rule of the bucket. \
+                 Otherwise consumers must skip the offsets that the disks no longer have."
+                    .to_owned(),
+            );
+        }
+        if !self.unchecked.is_empty() {
+            let partitions = self.unchecked.iter().map(|it| (it.topic.as_str(), it.partition));
+            findings.push(format!(
+                "not checked, because no leader has answered: {}; see `thalweg cluster check`",
+                values::partitions(partitions),
+            ));
+        }
+        findings
+    }
+}
+
+/// Sorted by name.
+async fn tiered_topics(admin: &Admin, name: Option<&str>) -> Result<Vec<DescribedTopic>, Failure> {
+    let mut topics = match name {
+        Some(name) => vec![admin.describe_topic_metadata(name).await?],
+        None => admin.describe_topics().await?,
+    };
+    topics.retain(is_tiered);
+    if let Some(name) = name.filter(|_| topics.is_empty()) {
+        let text =
+            format!("topic {name} is not tiered; `thalweg remote status` lists the tiered topics");
+        return Err(Failure::new(FailureKind::Conflict, text));
+    }
+    Ok(topics)
+}
+
+fn unchecked(topics: &[DescribedTopic], led: &[PartitionTiers]) -> Vec<UncheckedPartition> {
+    let all = topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.name, it.partition)));
+    all.filter(|wanted| led.binary_search_by_key(wanted, |it| (&it.topic, it.partition)).is_err())
+        .map(|(topic, partition)| UncheckedPartition {
+            topic: topic.clone(),
+            partition: partition.get(),
+        })
+        .collect()
+}
+
+async fn verify_partition(
+    admin: &Admin,
+    tiers: &PartitionTiers,
+    records: bool,
+    advance: &impl Fn(u64),
+) -> Result<Verification, Failure> {
+    let (mut found, mut rest) = (Verification::default(), stored(tiers));
+    while !rest.is_empty() {
+        let step = admin.verify_remote(&tiers.topic, tiers.partition, rest.start, records).await?;
+        // A damaged list of objects ends a step without a next offset. The objects after its range may be intact.
+        let after_list = step.damaged.last().filter(|_| step.objects == 0).map(|it| it.offsets.end);
+        let next = step.next.or(after_list).filter(|next| *next > rest.start);
+        let next = next.map_or(rest.end, |next| next.min(rest.end));
+        advance(length(&(rest.start..next)));
+        rest.start = next;
+        found.objects += u64::from(step.objects);
+        found.bytes += step.bytes;
+        found.damaged.extend(step.damaged.into_iter().map(|it| DamagedObject {
+            topic: tiers.topic.clone(),
+            partition: tiers.partition.get(),
+            key: it.key,
+            start: it.offsets.start.get(),
+            end: it.offsets.end.get(),
+            problem: it.problem,
+        }));
+    }
+    Ok(found)
+}
+
+fn stored(tiers: &PartitionTiers) -> Range<Offset> {
+    tiers.log_start..tiers.remote_end.unwrap_or(tiers.log_start)
+}
+
+fn length(offsets: &Range<Offset>) -> u64 {
+    u64::try_from(offsets.end.get() - offsets.start.get()).unwrap_or(0)
+}

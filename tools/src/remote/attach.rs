@@ -1,0 +1,63 @@
+//! `thalweg remote attach`: shows what attaching the store changes, asks, and attaches it.
+
+use clap::Args;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::remote::{self, AttachOptions, Attachment};
+
+use crate::confirm::ask;
+use crate::connect::Connect;
+use crate::console::Console;
+
+/// Options of `thalweg remote attach`.
+#[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches of a command")]
+pub(crate) struct AttachArgs {
+    /// Write to the store from now on; any other cluster with this store stops its uploads (default: only read the store, as
+    /// in a drill)
+    #[arg(long)]
+    take_over: bool,
+    /// Keep this cluster's own lists of objects, although the newest catalog is unknown, damaged or missing; for an original
+    /// whose store another cluster has taken over
+    #[arg(long)]
+    ignore_catalog: bool,
+    /// Only show what would change
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation; needed in scripts
+    #[arg(short, long)]
+    yes: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl AttachArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let Self { take_over, ignore_catalog, dry_run, yes, connect } = self;
+        let admin = connect.client()?.admin();
+        let options = AttachOptions { take_over, ignore_catalog, dry_run };
+        if !dry_run && !yes {
+            let plan = remote::attach(&admin, AttachOptions { dry_run: true, ..options }).await?;
+            if !plan.changed {
+                return show(&Attachment { dry_run, ..plan }, console);
+            }
+            console.note(&format!("After this change:\n  {}", plan.effects().join("\n  ")));
+            ask(console, "Attach the store?")?;
+        }
+        show(&remote::attach(&admin, options).await?, console)
+    }
+}
+
+fn show(attachment: &Attachment, console: &mut Console) -> Result<(), Failure> {
+    if console.is_json() {
+        return console.json(attachment);
+    }
+    console.line(match (attachment.changed, attachment.dry_run) {
+        (false, _) => "this cluster owns the store already; nothing was done",
+        (true, true) => "nothing was done; without --dry-run:",
+        (true, false) => "attached the store:",
+    })?;
+    for effect in attachment.effects() {
+        console.line(&format!("  {effect}"))?;
+    }
+    Ok(())
+}

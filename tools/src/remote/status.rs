@@ -1,0 +1,87 @@
+//! `thalweg remote status`: the store as each broker sees it, and the tiered topics.
+
+use std::time::Duration;
+
+use clap::Args;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::remote::{self, StoreStatus};
+use thalweg_operations::values;
+
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::table::Table;
+
+/// Options of `thalweg remote status`.
+#[derive(Debug, Args)]
+pub(crate) struct StatusArgs {
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl StatusArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let status = remote::status(&self.connect.client()?.admin()).await?;
+        if console.is_json() {
+            return console.json(&status);
+        }
+        console.table(&brokers(&status))?;
+        console.line("")?;
+        if status.topics.is_empty() {
+            console.line("no topic is tiered; a topic needs remote.storage.enable=true")?;
+        } else {
+            console.table(&topics(&status))?;
+            console.line("")?;
+        }
+        if let Some(catalog) = &status.catalog {
+            console.line(&format!("catalog: written {} ago", age(catalog.age_ms)))?;
+        }
+        if let Some(sweep) = &status.sweep {
+            let deleted = values::count(sweep.deleted_objects, "object");
+            console.line(&format!("sweep: deleted {deleted} {} ago", age(sweep.age_ms)))?;
+        }
+        for (kind, lines) in [("problem", &status.problems), ("note", &status.notes)] {
+            for line in lines {
+                console.line(&format!("{kind}: {line}"))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn brokers(status: &StoreStatus) -> Table {
+    let mut table = Table::new(&["#broker", "state", "store"]);
+    for it in &status.brokers {
+        table.row([
+            it.broker.to_string(),
+            it.state.clone(),
+            it.url.as_deref().unwrap_or("-").to_owned(),
+        ]);
+    }
+    table
+}
+
+fn topics(status: &StoreStatus) -> Table {
+    let mut table = Table::new(&[
+        "topic",
+        "#partitions",
+        "#local size",
+        "#remote size",
+        "#backlog",
+        "#waiting",
+    ]);
+    for it in &status.topics {
+        table.row([
+            it.topic.clone(),
+            it.partitions.to_string(),
+            values::size(it.log_bytes),
+            it.remote_bytes.map_or_else(|| "-".to_owned(), values::size),
+            values::size(it.backlog_bytes),
+            age(it.backlog_ms),
+        ]);
+    }
+    table
+}
+
+fn age(ms: u64) -> String {
+    values::age(Duration::from_millis(ms))
+}

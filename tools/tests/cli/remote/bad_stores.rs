@@ -1,0 +1,99 @@
+//! Each wrong or failing store gives a message with the cause and the remedy.
+
+use std::fs;
+
+use thalweg_harness::s3::{BUCKET, CREDENTIALS, Fault, S3Mock};
+use thalweg_harness::{Broker, thalweg, until_blocking};
+
+use super::{CREATE, Site, await_status, json, produce, run, store};
+
+fn on_bucket(site: &Site, mock: &S3Mock) -> Broker {
+    let keys = site.path("keys");
+    fs::write(&keys, CREDENTIALS).unwrap();
+    site.broker_with(
+        "data",
+        &[
+            &format!("tiering.url=s3://{BUCKET}/main"),
+            &format!("tiering.endpoint={}", mock.endpoint()),
+            &format!("tiering.credentials_file={}", keys.display()),
+        ],
+    )
+}
+
+#[test]
+fn cluster_without_a_store_names_the_setting() {
+    let site = Site::new();
+    let broker = site.broker_with("data", &[]);
+    let status = run(&broker, "remote status").good().stdout;
+    assert!(status.contains("tiering.url") && !status.contains("problem"), "{status}");
+    run(&broker, CREATE).failed(1, &["tiering.url"]);
+    run(&broker, "remote attach --yes").failed(1, &["tiering.url is not set"]);
+}
+
+#[test]
+fn bucket_without_credentials_stops_the_start() {
+    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let mut serve = thalweg();
+    serve
+        .args(["serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--data-dir"])
+        .arg(site.path("data"));
+    serve
+        .env("THALWEG_TIERING__URL", format!("s3://{BUCKET}/main"))
+        .env("THALWEG_TIERING__ENDPOINT", mock.endpoint());
+    thalweg_harness::run(&mut serve, b"")
+        .failed(1, &["tiering.credentials_file", "tiering.cloud_identity=true"]);
+    assert_eq!(mock.connections(), 0);
+}
+
+#[test]
+fn unmounted_folder_is_named_until_it_returns() {
+    let site = Site::new();
+    let broker = site.broker("data");
+    run(&broker, &format!("{CREATE} --config cleanup.policy=compact"))
+        .failed(1, &["set cleanup.policy=delete"]);
+    run(&broker, CREATE).good();
+    store(&broker, "one");
+
+    fs::rename(site.path("store"), site.path("unmounted")).unwrap();
+    await_status(&broker, "mount");
+    run(&broker, "remote verify").failed(1, &["mount"]);
+    until_blocking("the check warns", || {
+        json(&broker, "cluster check")["warnings"][0]["code"] == "store-unusable"
+    });
+    fs::rename(site.path("unmounted"), site.path("store")).unwrap();
+    store(&broker, "two");
+}
+
+#[test]
+fn full_or_denying_bucket_is_explained() {
+    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let broker = on_bucket(&site, &mock);
+    run(&broker, CREATE).good();
+    store(&broker, "one");
+
+    mock.set_fault(Fault::Full);
+    produce(&broker, "two");
+    await_status(&broker, "the store is full");
+    mock.set_fault(Fault::Deny);
+    await_status(&broker, "check the credentials");
+    run(&broker, "remote verify").failed(1, &["access is denied"]);
+    assert!(!broker.log().contains("mock-secret"));
+}
+
+#[test]
+#[ignore = "slow: waits for timeouts"]
+fn hanging_bucket_is_blamed_and_not_the_broker() {
+    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let broker = on_bucket(&site, &mock);
+    run(&broker, CREATE).good();
+    store(&broker, "one");
+    mock.set_fault(Fault::Hang);
+    std::thread::scope(|scope| {
+        for command in ["remote verify", "remote attach --yes"] {
+            let broker = &broker;
+            scope.spawn(move || {
+                run(broker, command).failed(1, &["the store is unreachable", "tiering.endpoint"])
+            });
+        }
+    });
+}

@@ -1,0 +1,82 @@
+//! `remote status`, `remote verify`, and the tiers in the description of a topic.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::{CREATE, Site, await_status, check_fields, json, produce, run, store};
+use crate::web::http::Http;
+
+#[test]
+fn commands_http_and_console_show_the_tiers() {
+    let site = Site::new();
+    let broker = site.broker("data");
+    await_status(&broker, "no topic is tiered");
+    run(&broker, CREATE).good();
+    run(&broker, "topic create plain").good();
+    store(&broker, "one");
+
+    let partition = json(&broker, "topic describe history")["partitions"][0].take();
+    assert_eq!((&partition["local_start"], &partition["remote_end"]), (&json!(0), &json!(1)));
+    assert_eq!(json(&broker, "topic describe plain")["partitions"][0]["remote_end"], Value::Null);
+    assert!(run(&broker, "topic describe history").good().stdout.contains("REMOTE END"));
+    assert!(!run(&broker, "topic describe plain").good().stdout.contains("REMOTE END"));
+
+    await_status(&broker, "ready");
+    let status = json(&broker, "remote status");
+    check_fields(
+        "remote status",
+        &status,
+        &["deleted_objects", "missing_objects", "unknown_folders"],
+    );
+    assert_eq!(status["problems"], json!([]));
+    assert_eq!(status["topics"].as_array().unwrap().len(), 1);
+    assert_eq!(status["topics"][0]["remote_bytes"], partition["remote_bytes"]);
+
+    let http = Http::of(&broker);
+    assert_eq!(http.get("/v1/remote").good().json()["brokers"], status["brokers"]);
+    assert_eq!(http.get("/v1/topics/history").good().json()["partitions"][0], partition);
+    assert!(http.get("/topics/history?tab=partitions").good().text().contains("Remote end"));
+    assert!(!http.get("/topics/plain?tab=partitions").good().text().contains("Remote end"));
+
+    run(&broker, "topic alter history --config remote.log.copy.disable=true").good();
+    produce(&broker, "two");
+    await_status(&broker, "note: topic history uploads nothing");
+
+    let off = "topic alter history --reset remote.storage.enable --config remote.log.delete.on.disable=true --dry-run";
+    let warned = run(&broker, off).good().stderr;
+    assert!(warned.contains("stops being tiered"), "{warned}");
+}
+
+#[test]
+fn verify_finds_damaged_and_missing_objects() {
+    let site = Site::new();
+    let broker = site.broker("data");
+    run(&broker, CREATE).good();
+    for line in ["needle", "two", "three"] {
+        store(&broker, line);
+    }
+    let intact = json(&broker, "remote verify --records");
+    assert_eq!((&intact["ok"], &intact["objects"]), (&json!(true), &json!(3)));
+
+    let objects = site.objects();
+    let mut bytes = fs::read(&objects[0]).unwrap();
+    let value = bytes.windows(6).position(|it| it == b"needle").unwrap();
+    bytes[value] ^= 1;
+    fs::write(&objects[0], bytes).unwrap();
+    run(&broker, "remote verify history").good();
+    let text = run(&broker, "remote verify history --records").failed(1, &[]).stdout;
+    assert!(text.contains("offset 0 of history:0 cannot be read"), "{text}");
+
+    // The last object also has the list of the others.
+    fs::remove_file(&objects[2]).unwrap();
+    let found = run(&broker, "remote verify --records --output json").failed(1, &[]).json();
+    check_fields("remote verify", &found, &[]);
+    let starts: Vec<_> =
+        found["damaged"].as_array().unwrap().iter().map(|it| &it["start"]).collect();
+    assert_eq!(starts, [0, 2], "{found}");
+
+    run(&broker, "topic create plain").good();
+    run(&broker, "remote verify plain").failed(1, &["topic plain is not tiered"]);
+    run(&broker, "remote verify missing").failed(1, &["thalweg topic list"]);
+}
