@@ -40,6 +40,45 @@ auth:
   # The Secret whose key `password` holds the password of the user `admin`. Empty: the chart generates it.
   existingSecret: ""
 
+# The store of tiered topics. Its other settings, such as tiering.upload_delay_ms, go into `settings`.
+tiering:
+  # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or file:///FOLDER of `extraVolumeMounts`. Empty: no store.
+  url: ""
+  # Empty: the cloud's own server.
+  endpoint: ""
+  region: ""
+  # The Secret whose key `credentials` holds lines such as AWS_ACCESS_KEY_ID=... Brokers reload it when it changes.
+  existingSecret: ""
+  # The key of the certificate of the server's CA in that Secret. Empty: the certificate is from a public CA.
+  caKey: ""
+  # Whether credentials come from the cloud, for the node or for `serviceAccountName`.
+  cloudIdentity: false
+
+# A CronJob that updates a backup in a bucket.
+backup:
+  # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX, apart from `tiering.url`. Empty: no job.
+  url: ""
+  schedule: "0 3 * * *"
+  # These five are as in `tiering`.
+  endpoint: ""
+  region: ""
+  existingSecret: ""
+  caKey: ""
+  cloudIdentity: false
+  # Further options of `thalweg backup create`, such as --without-remote or --prune.
+  extraArgs: []
+  # A run that takes longer is stopped; the next run continues its work.
+  waitSeconds: 86400
+  resources:
+    requests:
+      cpu: 250m
+      memory: 512Mi
+    limits:
+      memory: 512Mi
+
+# An existing service account for the brokers and for backups, to which the cloud grants the buckets. Empty: the default.
+serviceAccountName: ""
+
 # The web console and the HTTP API, on port 9644 of each pod.
 console:
   # "off", "read", or "write", which also allows changes. With `auth.enabled`, users log in and have their own rights.
@@ -116,7 +155,8 @@ podSecurityContext:
   seccompProfile:
     type: RuntimeDefault
 
-# These go into the brokers' pods as they are. An `affinity` replaces the chart's, which prefers one broker for each node.
+# These go into the brokers' pods as they are; annotations, labels and variables also into those of backups.
+# An `affinity` replaces the chart's, which prefers one broker for each node.
 podAnnotations: {}
 podLabels: {}
 nodeSelector: {}

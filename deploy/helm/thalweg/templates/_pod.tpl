@@ -1,4 +1,4 @@
-{{/* The parts that the pods of brokers and of the drain share. */}}
+{{/* The parts that the pods of brokers, of the drain and of backups share. */}}
 
 {{- define "thalweg.podSpec" -}}
 automountServiceAccountToken: false
@@ -67,6 +67,19 @@ password_file = "/etc/thalweg/admin.password"
           fieldPath: metadata.annotations['thalweg/contexts']
 {{- end -}}
 
+{{/* The contexts, and the files that they name. */}}
+{{- define "thalweg.contextSources" -}}
+{{ include "thalweg.contextSource" . }}
+{{- if and .Values.tls.existingSecret .Values.tls.caKey }}
+- secret:
+    {{- include "thalweg.caCertificate" . | nindent 4 }}
+{{- end }}
+{{- if .Values.auth.enabled }}
+- secret:
+    {{- include "thalweg.adminPassword" . | nindent 4 }}
+{{- end }}
+{{- end -}}
+
 {{/* The Secrets with the files that the contexts name. */}}
 {{- define "thalweg.caCertificate" -}}
 name: {{ quote .Values.tls.existingSecret }}
@@ -78,4 +91,17 @@ items:
 name: {{ include "thalweg.adminSecretName" . | quote }}
 items:
   - { key: password, path: admin.password }
+{{- end -}}
+
+{{/* The Secret with the files for a bucket, from the values `tiering` or `backup`. These are missing after `--reuse-values`. */}}
+{{- define "thalweg.storeSource" -}}
+{{- if and . .existingSecret -}}
+- secret:
+    name: {{ quote .existingSecret }}
+    items:
+      - { key: credentials, path: store.credentials }
+      {{- with .caKey }}
+      - { key: {{ quote . }}, path: store-ca.crt }
+      {{- end }}
+{{- end }}
 {{- end -}}

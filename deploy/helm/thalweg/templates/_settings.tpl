@@ -41,6 +41,22 @@
 {{- $_ := set $all "access.mode" "enforce" -}}
 {{- $_ := set $all "access.admin_password_file" "/etc/thalweg/admin.password" -}}
 {{- end -}}
+{{- with .Values.tiering -}}
+{{- range $name, $value := pick . "url" "endpoint" "region" -}}
+{{- if $value -}}
+{{- $_ := set $all (print "tiering." $name) $value -}}
+{{- end -}}
+{{- end -}}
+{{- if .existingSecret -}}
+{{- $_ := set $all "tiering.credentials_file" "/etc/thalweg/store.credentials" -}}
+{{- if .caKey -}}
+{{- $_ := set $all "tiering.ca_file" "/etc/thalweg/store-ca.crt" -}}
+{{- end -}}
+{{- end -}}
+{{- if .cloudIdentity -}}
+{{- $_ := set $all "tiering.cloud_identity" "true" -}}
+{{- end -}}
+{{- end -}}
 {{- if ne .Values.console.mode "off" -}}
 {{- $_ := set $all "http_api" .Values.console.mode -}}
 {{- with .Values.console.hosts -}}

@@ -21,6 +21,36 @@
 {{- fail "settings.access.mode=enforce needs auth.enabled: the check before a stop and the drain log in as admin" -}}
 {{- end -}}
 
+{{- with get $settings "tiering.url" -}}
+{{- if hasPrefix "file:" . -}}
+{{- if not $.Values.extraVolumeMounts -}}
+{{- fail "a folder in tiering.url must be shared by all pods: mount a ReadWriteMany volume with extraVolumes and extraVolumeMounts" -}}
+{{- end -}}
+{{- else if not (or (get $settings "tiering.credentials_file") (eq (get $settings "tiering.cloud_identity") "true")) -}}
+{{- fail "the bucket in tiering.url needs credentials: set tiering.existingSecret, or tiering.cloudIdentity" -}}
+{{- end -}}
+{{- end -}}
+
+{{- if (.Values.backup).url -}}
+{{- with .Values.backup -}}
+{{- if not (or .existingSecret .cloudIdentity) -}}
+{{- fail "the bucket in backup.url needs credentials: set backup.existingSecret, or backup.cloudIdentity" -}}
+{{- end -}}
+{{- if hasPrefix (print (get $settings "tiering.url" | default "none" | trimSuffix "/") "/") (print .url "/") -}}
+{{- fail "backup.url is inside of tiering.url: give the backup a prefix of its own" -}}
+{{- end -}}
+{{- if and $.Values.auth.enabled (not $.Values.tls.existingSecret) (not (has "--without-users" .extraArgs)) -}}
+{{- fail "a backup copies users only over TLS: set tls.existingSecret, or add --without-users to backup.extraArgs" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- range $name, $store := pick .Values "tiering" "backup" -}}
+{{- if and $store.caKey (not $store.existingSecret) -}}
+{{- fail (printf "%s.caKey needs %s.existingSecret, whose key it is" $name $name) -}}
+{{- end -}}
+{{- end -}}
+
 {{- with .Values.external -}}
 {{- if .enabled -}}
 {{- if not (or $.Values.auth.enabled .allowWithoutLogin) -}}

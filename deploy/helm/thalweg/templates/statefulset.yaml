@@ -32,6 +32,9 @@ spec:
         {{- end }}
     spec:
       {{- include "thalweg.podSpec" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       # The wait before the stop, and time for the stop itself.
       terminationGracePeriodSeconds: {{ add .Values.stop.waitSeconds 120 }}
       topologySpreadConstraints:
@@ -120,15 +123,7 @@ spec:
           projected:
             defaultMode: 288 # 0440
             sources:
-              {{- include "thalweg.contextSource" . | nindent 14 }}
-              {{- if and .Values.tls.existingSecret .Values.tls.caKey }}
-              - secret:
-                  {{- include "thalweg.caCertificate" . | nindent 18 }}
-              {{- end }}
-              {{- if .Values.auth.enabled }}
-              - secret:
-                  {{- include "thalweg.adminPassword" . | nindent 18 }}
-              {{- end }}
+              {{- include "thalweg.contextSources" . | nindent 14 }}
               - secret:
                   name: {{ include "thalweg.clusterSecretName" . | quote }}
                   items:
@@ -139,6 +134,9 @@ spec:
                   items:
                     - { key: tls.crt, path: tls.crt }
                     - { key: tls.key, path: tls.key }
+              {{- end }}
+              {{- with include "thalweg.storeSource" .Values.tiering }}
+              {{- . | nindent 14 }}
               {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

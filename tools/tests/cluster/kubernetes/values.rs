@@ -1,6 +1,7 @@
 //! The objects that values lead to, where running the pods does not show them.
 
 use serde_json::{Value, json};
+use thalweg_harness::{run, thalweg};
 
 use super::chart::{Release, items, selects, template, text};
 
@@ -12,6 +13,7 @@ fn args(release: &Release) -> Vec<&str> {
 #[ignore = "needs Helm"]
 fn values_that_do_not_fit_are_refused() {
     let external = |more: Value| json!({ "auth": { "enabled": true }, "external": more });
+    let bucket = |url: &str| json!({ "url": url, "existingSecret": "keys" });
     let mut eleven = external(json!({ "enabled": true, "type": "NodePort" }));
     eleven["replicas"] = json!(11);
     for (values, text) in [
@@ -27,6 +29,16 @@ fn values_that_do_not_fit_are_refused() {
         (external(json!({ "firstNodePort": 30_091 })), "firstNodePort"),
         (eleven, "at most 10 brokers"),
         (json!({ "auth": { "enabled": true }, "serviceMonitor": { "enabled": true } }), "a login"),
+        (json!({ "tiering": { "url": "bucket" } }), "url"),
+        (json!({ "tiering": { "url": "s3://a/b" } }), "set tiering.existingSecret"),
+        (json!({ "tiering": { "url": "file:///store" } }), "shared by all pods"),
+        (json!({ "tiering": { "caKey": "ca.crt" } }), "needs tiering.existingSecret"),
+        (json!({ "backup": { "url": "s3://a/b" } }), "set backup.existingSecret"),
+        (
+            json!({ "tiering": bucket("s3://a/b/"), "backup": bucket("s3://a/b/c") }),
+            "prefix of its own",
+        ),
+        (json!({ "auth": { "enabled": true }, "backup": bucket("s3://a/b") }), "only over TLS"),
     ] {
         template(&values).failed(1, &[text]);
     }
@@ -62,6 +74,57 @@ fn settings_and_node_ports_reach_the_command_line() {
     assert!(!args.contains(&"--set=access.mode=enforce"), "{args:?}");
     let ports = release.all("Service").filter_map(|it| it["spec"]["ports"][0]["nodePort"].as_u64());
     assert_eq!(ports.collect::<Vec<_>>(), [30_090, 30_091, 30_092]);
+}
+
+/// Checks that the pod's volume has each file that its arguments name, and returns the arguments.
+fn args_with_their_files(pod: &Value) -> Vec<&str> {
+    let sources = items(&pod["spec"]["volumes"][0]["projected"]["sources"]);
+    let files = sources.iter().flat_map(|it| items(&it["secret"]["items"]));
+    let files: Vec<_> = files.map(|it| text(&it["path"])).collect();
+    let args: Vec<_> = items(&pod["spec"]["containers"][0]["args"]).iter().map(text).collect();
+    for (_, file) in args.iter().filter_map(|it| it.split_once("=/etc/thalweg/")) {
+        assert!(files.contains(&file), "{file} is missing in {files:?}");
+    }
+    args
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn brokers_and_backups_get_their_buckets() {
+    let bucket = |url: &str| json!({ "url": url, "region": "north", "existingSecret": "keys", "caKey": "ca" });
+    let release = Release::render(
+        &json!({ "tiering": bucket("s3://a/b"), "backup": bucket("s3://a/backup") }),
+    );
+    let args = args_with_their_files(release.pod_template());
+    for setting in ["url=s3://a/b", "region=north", "credentials_file=", "ca_file="] {
+        let start = format!("--set=tiering.{setting}");
+        assert!(args.iter().any(|it| it.starts_with(&start)), "{setting} is missing in {args:?}");
+    }
+    assert!(!args.iter().any(|it| it.contains("cloud_identity")), "{args:?}");
+
+    let job = &release.only("CronJob")["spec"]["jobTemplate"]["spec"]["template"];
+    assert!(!selects(&release.only("StatefulSet")["spec"]["selector"]["matchLabels"], job));
+    let args = args_with_their_files(job);
+    assert_eq!((&args[..3], args.len()), (&["backup", "create", "s3://a/backup"][..], 6));
+    // The command knows all options: it stops at the help, before any request.
+    run(thalweg().args(args).arg("--help"), b"").good();
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn cloud_identity_comes_with_the_service_account() {
+    let bucket = |url: &str| json!({ "url": url, "cloudIdentity": true });
+    let values = json!({ "serviceAccountName": "log", "tiering": bucket("gs://a/b"), "backup": bucket("gs://c") });
+    let release = Release::render(&values);
+    let job = &release.only("CronJob")["spec"]["jobTemplate"]["spec"]["template"];
+    for (pod, option) in [
+        (release.pod_template(), "--set=tiering.cloud_identity=true"),
+        (job, "--store-cloud-identity"),
+    ] {
+        assert_eq!(pod["spec"]["serviceAccountName"], "log");
+        assert!(args_with_their_files(pod).contains(&option), "{pod}");
+    }
+    assert_eq!(Release::render(&json!({})).all("CronJob").count(), 0);
 }
 
 #[test]
