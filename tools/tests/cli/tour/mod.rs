@@ -13,6 +13,7 @@ mod queues;
 mod script;
 mod secure;
 mod tasks;
+mod tiering;
 
 use script::{Shell, commands, tour};
 
