@@ -23,10 +23,12 @@ use thalweg_protocol::access::{
 };
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
-    TimestampMs, TopicId, TopicName,
+    TimestampMs, TopicId, TopicName, TopicPartition,
 };
+use thalweg_storage::Head;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
+use thalweg_storage::object::{ObjectName, ObjectRef};
 
 pub(crate) fn folder() -> PathBuf {
     PathBuf::from("/data/metadata")
@@ -321,6 +323,7 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
     let changes = changes.map(|(name, value)| (name.to_owned(), value.map(str::to_owned)));
     let sickness = Some(Sickness::PacketLoss);
     let (first, end) = (ProducerId::new(1_000), ProducerId::new(2_000));
+    let tiered = [("remote.storage.enable".to_owned(), Some("true".to_owned()))];
     let name = CatalogName { number: 7, random: 9 };
     vec![
         vec![MetadataVersionRaised { version: 5 }.into()],
@@ -330,7 +333,8 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
             ProducerIdsReserved { broker: BROKER, next: end }.into(),
             ProducerIdsGranted { user: "billing".to_owned(), first, end }.into(),
             GroupConfigChanged { group: "mail".to_owned(), changes: changes.into() }.into(),
-            HeadsChanged { heads: Vec::new() }.into(),
+            TopicConfigChanged { topic: topic_id(0xa4), changes: tiered.into() }.into(),
+            HeadsChanged { heads: heads() }.into(),
             StoreClaimChanged { claim: StoreClaim { take_over: Some(7), ..StoreClaim::default() } }
                 .into(),
             CatalogBegun { catalog: KnownCatalog { name, time: TimestampMs::new(5) } }.into(),
@@ -338,6 +342,31 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
             StoreProblemChanged { broker: BROKER, problem: Some(StoreProblem::Failing) }.into(),
         ],
     ]
+}
+
+/// A head with objects, a head without objects, and the removal of a head. No two fields have the same value.
+fn heads() -> Vec<(TopicPartition, Option<Head>)> {
+    let at = |index| TopicPartition::new(topic_id(0xa4), PartitionIndex::new(index));
+    let (first, end, epoch) = (Offset::new(70), Offset::new(80), LeaderEpoch::new(3));
+    let last = ObjectRef {
+        name: ObjectName { first, end, epoch, random: 11 },
+        bytes: 1_000,
+        batch_bytes: 800,
+        trailer_bytes: 200,
+        largest_timestamp: TimestampMs::new(12),
+        last_append: TimestampMs::new(13),
+        last_epoch: LeaderEpoch::new(2),
+    };
+    let head = Head {
+        log_start: Offset::new(40),
+        remote_end: end,
+        last: Some(last),
+        newest: TimestampMs::new(14),
+        uploaded_bytes: 6_400,
+        begun_end: Offset::new(60),
+        saved_end: Offset::new(50),
+    };
+    vec![(at(0), Some(head)), (at(1), Some(Head::at(Offset::new(9)))), (at(1), None)]
 }
 
 /// Gives a move of `partition` each reason in turn, and changes a factor, a drain and settings.
