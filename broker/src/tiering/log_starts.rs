@@ -4,6 +4,9 @@
 //! the oldest object is remembered. All other objects count as one, with the head's newest time. So when all objects expire,
 //! retention needs no store.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};

@@ -1,0 +1,143 @@
+//! Retention over objects and local records, with and without the list of objects.
+
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
+use thalweg_remote::Oldest;
+use thalweg_storage::object::{ObjectName, ObjectRef};
+use thalweg_storage::{Head, RetentionLimits, SegmentAge};
+
+use super::{LogStarts, RetentionFacts};
+
+const AT: TopicPartition =
+    TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(0));
+
+/// Ten offsets and 100 bytes. Its time is its end.
+fn object(first: i64) -> ObjectRef {
+    let (time, epoch) = (TimestampMs::new(first + 10), LeaderEpoch::FIRST);
+    let (first, end) = (Offset::new(first), Offset::new(first + 10));
+    ObjectRef {
+        name: ObjectName { first, end, epoch, random: 7 },
+        bytes: 300,
+        batch_bytes: 100,
+        trailer_bytes: 200,
+        largest_timestamp: time,
+        last_append: time,
+        last_epoch: epoch,
+    }
+}
+
+/// Three such objects up to offset 30, and a segment like them up to 40. The disk has all records.
+fn facts(ms: Option<i64>, bytes: Option<u64>) -> RetentionFacts {
+    let head = Head {
+        remote_end: Offset::new(30),
+        last: Some(object(20)),
+        newest: TimestampMs::new(30),
+        uploaded_bytes: 300,
+        ..Head::at(Offset::ZERO)
+    };
+    let local: SegmentAge = object(30).age();
+    RetentionFacts {
+        partition: AT,
+        epoch: LeaderEpoch::FIRST,
+        head: Some(head),
+        local_start: Offset::ZERO,
+        high_watermark: local.end,
+        limits: RetentionLimits { ms, bytes },
+        local: vec![local],
+    }
+}
+
+/// The log start that a round asks for, and the number of lists that it reads.
+fn round(starts: &mut LogStarts, facts: &RetentionFacts, now: i64) -> (Option<i64>, usize) {
+    let round = starts.round(std::slice::from_ref(facts), TimestampMs::new(now));
+    (round.raises.first().map(|raise| raise.log_start.get()), round.reads.len())
+}
+
+/// A planner that has asked for the list, and has got these objects.
+fn with_list(facts: &RetentionFacts, objects: Option<Vec<ObjectRef>>) -> LogStarts {
+    let mut starts = LogStarts::default();
+    let chain = starts.round(std::slice::from_ref(facts), TimestampMs::new(0)).reads[0];
+    starts.list_read(&chain, objects.map(|objects| Oldest { objects, ..Oldest::default() }));
+    starts
+}
+
+fn with_all_objects(facts: &RetentionFacts) -> LogStarts {
+    with_list(facts, Some([0, 10, 20].map(object).into()))
+}
+
+#[test]
+fn first_head_begins_at_the_local_start() {
+    let facts = RetentionFacts { head: None, local_start: Offset::new(7), ..facts(None, None) };
+    assert_eq!(round(&mut LogStarts::default(), &facts, 0), (Some(7), 0));
+}
+
+#[test]
+fn bytes_in_both_tiers_count_once() {
+    for (limit, expected) in [(301, None), (300, Some(10)), (200, Some(20)), (100, Some(30))] {
+        let facts = facts(None, Some(limit));
+        assert_eq!(round(&mut with_all_objects(&facts), &facts, 0), (expected, 0), "{limit}");
+    }
+}
+
+#[test]
+fn objects_expire_one_by_one() {
+    let facts = facts(Some(100), None);
+    for (now, expected) in [(110, None), (111, Some(10)), (121, Some(20)), (141, Some(40))] {
+        assert_eq!(round(&mut with_all_objects(&facts), &facts, now), (expected, 0), "{now}");
+    }
+}
+
+#[test]
+fn without_the_store_only_all_objects_expire() {
+    let facts = facts(Some(100), Some(200));
+    let mut starts = with_list(&facts, None);
+    assert_eq!(round(&mut starts, &facts, 130), (None, 1), "a failed read is repeated");
+    assert_eq!(round(&mut starts, &facts, 131), (Some(30), 0), "one read is under way");
+    assert_eq!(starts.remote_bytes(AT, facts.epoch, &facts.head.unwrap()), None);
+}
+
+#[test]
+fn uncommitted_records_never_expire() {
+    let facts = RetentionFacts { high_watermark: Offset::new(39), ..facts(Some(100), None) };
+    assert_eq!(round(&mut with_all_objects(&facts), &facts, 1_000), (Some(30), 0));
+}
+
+#[test]
+fn later_uploads_count_without_another_read() {
+    let mut facts = facts(None, Some(400));
+    let mut starts = with_all_objects(&facts);
+    assert_eq!(round(&mut starts, &facts, 0), (None, 0));
+    let (last, remote_end) = (Some(object(30)), Offset::new(40));
+    let head = Head { remote_end, last, uploaded_bytes: 400, ..facts.head.unwrap() };
+    (facts.head, facts.local) = (Some(head), vec![object(40).age()]);
+    assert_eq!(starts.remote_bytes(AT, facts.epoch, &head), Some(400));
+    assert_eq!(round(&mut starts, &facts, 0), (Some(10), 0));
+}
+
+#[test]
+fn list_is_read_again_for_a_new_start_or_epoch() {
+    let old = facts(None, None);
+    let raised = Some(old.head.unwrap().raised(Offset::new(10)));
+    let new_start = RetentionFacts { head: raised, ..old.clone() };
+    for new in [&new_start, &RetentionFacts { epoch: old.epoch.next(), ..old.clone() }] {
+        assert_eq!(round(&mut with_all_objects(&old), new, 0), (None, 1));
+    }
+    let starts = with_list(&new_start, Some([10, 20].map(object).into()));
+    assert_eq!(starts.remote_bytes(AT, old.epoch, &raised.unwrap()), Some(200));
+}
+
+#[test]
+fn gap_expires_only_as_the_oldest_object() {
+    let none = TimestampMs::NONE;
+    let gap = |first| ObjectRef {
+        batch_bytes: 0,
+        largest_timestamp: none,
+        last_append: none,
+        ..object(first)
+    };
+    assert!(gap(0).is_gap());
+    let facts = facts(None, None);
+    let mut starts = with_list(&facts, Some(vec![gap(0), object(10), object(20)]));
+    assert_eq!(round(&mut starts, &facts, 0), (Some(10), 0));
+    let mut starts = with_list(&facts, Some(vec![object(0), gap(10), object(20)]));
+    assert_eq!(round(&mut starts, &facts, 0), (None, 0));
+}
