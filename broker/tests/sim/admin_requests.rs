@@ -43,10 +43,15 @@ impl World {
             }
             let end = self.deletable_end(partition.at()).unwrap_or(partition.high_watermark());
             let before = Offset::new(self.rng.i64(0..=end.get()));
+            if partition.settings().tiering.is_some() || partition.head().is_some() {
+                deleted |= self.delete_tiered(index, &partition, before);
+                continue;
+            }
             // Only a leader accepts the request. On a full disk it may delete the records and then fail to store the new log
             // start.
             let taken = partition.delete_below(Some(before));
             self.invariants.deleted(partition.at(), partition.reader().local_start());
+            self.excuse_deletion(partition.at(), partition.reader().local_start());
             deleted |= taken.is_ok_and(|log_start| log_start > Offset::ZERO);
         }
         deleted

@@ -34,6 +34,8 @@ pub struct ExpectedLog {
     offsets: HashMap<u64, usize>,
     /// The last committed sequence of each producer.
     pub sequences: BTreeMap<ProducerId, i32>,
+    /// The records below this offset do not count in `sequences`.
+    forgotten_end: usize,
     /// Records below this offset were acknowledged, or committed before an acknowledged one.
     pub acknowledged: usize,
     pub leaders: BTreeMap<LeaderEpoch, Address>,
@@ -114,10 +116,17 @@ impl ExpectedLog {
         for lost in self.committed.drain(start.min(self.committed.len())..) {
             self.offsets.remove(&lost.number);
         }
-        self.sequences = self.committed.iter().filter_map(Record::writer).collect();
+        self.forget_producers(0);
         self.acknowledged = self.acknowledged.min(start);
         self.deleted = self.deleted.min(start);
         Ok(())
+    }
+
+    /// Finds the sequences again, among the records from the highest such offset on.
+    pub fn forget_producers(&mut self, below: usize) {
+        self.forgotten_end = self.forgotten_end.max(below);
+        let known = self.committed.iter().skip(self.forgotten_end);
+        self.sequences = known.filter_map(Record::writer).collect();
     }
 
     /// The last epoch whose leader was elected uncleanly.

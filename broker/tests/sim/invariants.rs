@@ -383,6 +383,20 @@ impl Invariants {
         expected.deleted = expected.deleted.max(usize::try_from(below.get()).unwrap());
     }
 
+    /// A leader may start over at this offset, without knowing the producers of the earlier records.
+    pub fn forget_producers(&mut self, at: TopicPartition, below: Offset) {
+        self.expected
+            .entry(at)
+            .or_default()
+            .forget_producers(usize::try_from(below.get()).unwrap());
+    }
+
+    /// Another cluster has committed these records.
+    pub fn inherit(&mut self, at: TopicPartition, records: &[Record]) {
+        let records: Vec<_> = records.iter().copied().map(Some).collect();
+        self.expected.entry(at).or_default().commit(&records).unwrap();
+    }
+
     /// `None` until a replica of the partition was checked.
     pub fn expected(&self, at: TopicPartition) -> Option<&ExpectedLog> {
         self.expected.get(&at)

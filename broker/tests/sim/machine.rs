@@ -20,6 +20,7 @@ use crate::defects::DriverDefect;
 use crate::faults::Fault;
 use crate::messages::Node;
 use crate::quorum::QuorumHandle;
+use crate::tiering::StoreAccess;
 
 /// The wall clock when the simulation starts.
 pub const EPOCH_MS: i64 = 1_700_000_000_000;
@@ -79,6 +80,8 @@ pub struct Machine {
     pub rack: Option<String>,
     /// Whether the broker reports its usage, runs the balancer as the controller, and throttles copies.
     pub has_balancer: bool,
+    /// `None` in a history without tiered topics.
+    pub tiering: Option<StoreAccess>,
     pub disk: SimDisk,
     pub speed: DiskSpeed,
     pub config: Arc<BrokerConfig>,
@@ -143,6 +146,7 @@ impl Machine {
             presence: Presence::Member,
             rack: None,
             has_balancer: false,
+            tiering: None,
             disk: blank_disk(rng),
             speed,
             config: Arc::clone(config),

@@ -7,7 +7,7 @@
 //! record must be present on all replicas, once and in order.
 //!
 //! The tests are in `random`, `rare` and `defects`. Some histories also move replicas (`moves`),
-//! run coordinators (`transactions`), run a queue (`queues`), or combine these.
+//! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), or combine these.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -50,6 +50,7 @@ mod script;
 mod segments;
 mod setup;
 mod themes;
+mod tiering;
 mod topic;
 mod totals;
 mod transactions;

@@ -55,6 +55,7 @@ impl World {
             }
         }
         self.replace_controller();
+        self.tend_store()?;
         if self.moves.is_some() {
             self.restore_settings()?;
             self.remove_leavers()?;

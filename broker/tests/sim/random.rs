@@ -33,7 +33,7 @@ fn run(seeds: Range<u64>, setup: Setup) -> Totals {
     let seeds = seeds.start..number("N").map_or(seeds.end, |count| seeds.start + count);
     let (mut totals, mut failures) = (Totals::default(), Vec::new());
     for (seed, count) in seeds.zip(1_u64..) {
-        let (result, world) = scenario::run(seed, History::default(), setup);
+        let (result, world) = scenario::run(seed, History::default(), setup.mixed(seed));
         totals.add(&world.totals);
         if let Err(wrong) = result {
             if failures.is_empty() {
@@ -60,7 +60,7 @@ fn run(seeds: Range<u64>, setup: Setup) -> Totals {
 
 /// Repeats a failed history with recording on, to show the events that led to the failure.
 fn show_events(seed: u64, setup: Setup, wrong: &str) {
-    let (again, world) = scenario::run(seed, History::recording(), setup);
+    let (again, world) = scenario::run(seed, History::recording(), setup.mixed(seed));
     assert_eq!(again.err().as_deref(), Some(wrong), "seed {seed} has two histories");
     world.history.save();
     eprintln!("{}\nseed {seed}: {wrong}", world.history.last_events());
@@ -74,6 +74,9 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
     }
     if setup.theme.is_some() || count < ROUND {
         return;
+    }
+    if setup.has_tiering {
+        return totals.assert_tiering(setup, count >= ALL_MOVES);
     }
     totals.assert_round(setup);
     if setup.has_queue && !setup.has_transactions && count >= ALL_FAULTS {
@@ -111,6 +114,14 @@ fn few_histories_with_queues() {
     use Occurrence::{AcceptedJob, DeadLetter, DelayedJob, RetriedJob};
     let totals = run(0..4, Setup::default().with_queue());
     totals.assert_occurred(&[AcceptedJob, RetriedJob, DelayedJob, DeadLetter]);
+}
+
+/// One history has moves, and one has transactions.
+#[test]
+fn few_histories_with_tiering() {
+    use Occurrence::{RemoteRead, RemoteReadOfQueue, SweptObject, TrimmedLog};
+    let totals = run(1..4, Setup::default().with_queue().with_tiering());
+    totals.assert_occurred(&[TrimmedLog, RemoteRead, RemoteReadOfQueue, SweptObject]);
 }
 
 #[test]
@@ -161,6 +172,16 @@ fn histories_with_moves_with_transactions_with_queues() {
     run(2..3, Setup::default().with_moves().with_transactions().with_queue());
 }
 
+/// `QUEUES=1` adds a queue. `MOVES=1` and `TRANSACTIONS=1` give every history what only some have otherwise.
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_tiering() {
+    let [has_moves, has_transactions, has_queue] = ["MOVES", "TRANSACTIONS", "QUEUES"]
+        .map(|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()));
+    let setup = Setup { has_moves, has_transactions, has_queue, ..Setup::default() };
+    run(ROUND..2 * ROUND, setup.with_tiering());
+}
+
 #[test]
 #[ignore = "slow: tries many cases"]
 fn blocked_disks_lose_nothing() {
@@ -178,7 +199,8 @@ fn one_damaged_disk_loses_nothing() {
 fn same_seed_gives_the_same_history() {
     let history = |seed, setup| scenario::run(seed, History::recording(), setup).1.history.text();
     let plain = Setup::default();
-    let others = [plain.with_moves(), plain.with_transactions(), plain.with_queue()];
+    let others =
+        [plain.with_moves(), plain.with_transactions(), plain.with_queue(), plain.with_tiering()];
     let others = others.into_iter().flat_map(|setup| [(1, setup), (2, setup)]);
     // Seed 8 has no quorum.
     for (seed, setup) in [0, 1, 2, 8].map(|seed| (seed, plain)).into_iter().chain(others) {

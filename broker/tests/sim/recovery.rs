@@ -22,7 +22,10 @@ impl World {
     /// Like any other disk, the controller's may be lost only while all replicas are in sync.
     pub fn lose_controller(&mut self) -> bool {
         let index = self.controller;
-        if !self.is_fully_replicated() || self.machines[index].armed.is_some() {
+        if !self.is_fully_replicated()
+            || self.machines[index].armed.is_some()
+            || self.mutes_controller()
+        {
             return false;
         }
         self.destroy_controller();

@@ -64,24 +64,31 @@ impl World {
 
     fn run(&mut self, setup: Setup) -> CheckResult {
         self.form_cluster()?;
+        let adapt = |plan: TopicPlan| if setup.has_tiering { plan.for_tiering() } else { plan };
         let mut roles = if setup.has_transactions {
-            let plan = TopicPlan::for_transactions(self.theme, &mut self.planner);
+            let plan = adapt(TopicPlan::for_transactions(self.theme, &mut self.planner));
             self.create_transaction_topics(plan)?;
             self.transaction_roles()
         } else {
             let plan_of = if setup.has_queue { TopicPlan::for_queue } else { TopicPlan::new };
-            let plan = plan_of(self.theme, self.may_lose, &mut self.planner);
+            let plan = adapt(plan_of(self.theme, self.may_lose, &mut self.planner));
             self.create_topic(plan.request(TOPIC), plan)?;
             self.roles()
         };
+        // The first faults should meet a store with objects, and workers a backlog in it.
+        let wait_ms = if setup.has_tiering { self.planner.u64(..3_000) } else { 0 };
+        let later = self.now + Duration::from_millis(wait_ms);
         if setup.has_queue {
             let plan = QueuePlan::new(&mut self.planner);
             self.add_queue(plan, |topic| topic)?;
             roles.retain(|role| !matches!(role, Role::Consumer(_)));
-            roles.extend([false, false, true].map(|is_member| self.worker(is_member, self.now)));
+            roles.extend([false, false, true].map(|is_member| self.worker(is_member, later)));
+        }
+        if setup.has_tiering {
+            roles.extend(self.begin_tiering(&roles)?);
         }
         self.start_clients(roles);
-        let begin = self.now + Duration::from_millis(500);
+        let begin = later + Duration::from_millis(500);
         let has_spare_copies = self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies);
         let (theme, has_quorum) = (self.theme, self.has_quorum);
         self.plan = Plan::new(theme, begin, has_spare_copies, has_quorum, &mut self.planner);
@@ -90,7 +97,11 @@ impl World {
             self.network.conditions = Conditions { delay_us_max, ..Conditions::GOOD };
         }
         self.schedule_moves()?;
+        let end = if setup.has_tiering { self.schedule_tier_operations() } else { self.now };
         self.inject_faults()?;
+        while self.now < end {
+            self.step()?;
+        }
         self.recover()
     }
 
@@ -145,6 +156,7 @@ impl World {
             transactions.holds.per_mille = 0;
         }
         self.end_operations();
+        self.end_tier_operations();
         self.align_clocks();
         let began = self.now;
         self.run_until(
@@ -156,7 +168,8 @@ impl World {
         self.check_balance()?;
         self.check_records()?;
         self.judge_transactions()?;
-        self.judge_queue()
+        self.judge_queue()?;
+        self.judge_tiering()
     }
 
     pub fn is_settled(&mut self) -> bool {

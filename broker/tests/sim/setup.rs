@@ -5,6 +5,7 @@ use crate::themes::Theme;
 
 /// The seed chooses each option that is `None`.
 #[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "all these features combine")]
 pub struct Setup {
     pub theme: Option<Theme>,
     /// Whether a quorum keeps the metadata, if the theme leaves the choice.
@@ -16,6 +17,8 @@ pub struct Setup {
     pub has_transactions: bool,
     /// Whether workers share the records of the topic in a queue.
     pub has_queue: bool,
+    /// Whether the topic is tiered.
+    pub has_tiering: bool,
     pub driver_defect: Option<DriverDefect>,
 }
 
@@ -42,6 +45,19 @@ impl Setup {
         Self { has_queue: true, ..self }
     }
 
+    pub fn with_tiering(self) -> Self {
+        Self { has_tiering: true, ..self }
+    }
+
+    /// In a search with tiered topics, each third history has transactions, and each fifth has moves.
+    pub fn mixed(self, seed: u64) -> Self {
+        Self {
+            has_transactions: self.has_transactions || self.has_tiering && seed % 3 == 1,
+            has_moves: self.has_moves || self.has_tiering && seed % 5 == 2,
+            ..self
+        }
+    }
+
     /// Passes a defect of the drivers on. The runner plants the defects of the product.
     pub fn with_defect(self, defect: Option<Planted>) -> Self {
         let Some(Planted::Driver(defect)) = defect else { return self };
@@ -59,6 +75,7 @@ impl Setup {
         let moves = if self.has_moves { " MOVES=1" } else { "" };
         let transactions = if self.has_transactions { " TRANSACTIONS=1" } else { "" };
         let queues = if self.has_queue { " QUEUES=1" } else { "" };
-        format!("make sim-cluster SEED={seed}{theme}{moves}{transactions}{queues}")
+        let tiering = if self.has_tiering { " TIERING=1" } else { "" };
+        format!("make sim-cluster SEED={seed}{theme}{moves}{transactions}{queues}{tiering}")
     }
 }

@@ -86,6 +86,19 @@ impl TopicPlan {
         Self { partitions: rng.i32(1..=2), segment_bytes: rng.u32(1_024..2_000), workload, ..plan }
     }
 
+    /// The same topic for tiered storage: not compacted, with small segments, and with few records even under load.
+    pub fn for_tiering(self) -> Self {
+        let Workload { producers_max, slow_after_records, .. } = self.workload;
+        let workload = Workload {
+            producers_max: producers_max.min(4),
+            slow_after_records: slow_after_records.min(300),
+            has_keys: false,
+            ..self.workload
+        };
+        let segment_bytes = 1_024 + self.segment_bytes % 2_048;
+        Self { is_compacted: false, segment_bytes, workload, ..self }
+    }
+
     pub fn request(&self, name: &str) -> NewTopic {
         let durability = if self.is_synced { "synced" } else { "replicated" };
         let mut settings = vec![

@@ -11,6 +11,7 @@ use crate::faults::Fault;
 use crate::moves::Operation;
 use crate::quorum::Figures;
 use crate::setup::Setup;
+use crate::tiering::TierOperation;
 use crate::transactions::TransactionTotals;
 
 /// A change of the topic by an operator.
@@ -72,6 +73,29 @@ pub enum Occurrence {
     RepeatedShardCall,
     Rescan,
     PausedScan,
+    UploadedObject,
+    FailedUpload,
+    StoredCatalog,
+    SweptObject,
+    /// Local retention has deleted records of a tiered partition.
+    TrimmedLog,
+    RemoteRead,
+    RemoteReadOfQueue,
+    FailedRemoteRead,
+    FailedStoreRequest,
+    /// A write or a deletion in the store has taken effect after its timeout.
+    LateStoreRequest,
+    /// The log start of a head has risen on request.
+    RequestedLogStart,
+    /// The log start of a head has risen by retention.
+    RetainedLogStart,
+    /// A head has got an object without records.
+    LostRange,
+    /// A new leader has started over at the remote end.
+    StartAtRemoteEnd,
+    Attachment,
+    /// An attachment has found a catalog that the metadata did not know.
+    AdoptedCatalog,
 }
 
 impl Occurrence {
@@ -93,6 +117,19 @@ impl Occurrence {
         Self::Rescan,
         Self::PausedScan,
     ];
+
+    /// The events that a round of histories with tiered topics must have.
+    const OF_TIERING: [Self; 9] = [
+        Self::UploadedObject,
+        Self::FailedUpload,
+        Self::StoredCatalog,
+        Self::SweptObject,
+        Self::TrimmedLog,
+        Self::RemoteRead,
+        Self::FailedStoreRequest,
+        Self::LateStoreRequest,
+        Self::Attachment,
+    ];
 }
 
 #[derive(Clone, Debug, Default)]
@@ -108,6 +145,7 @@ pub struct Totals {
     damages: BTreeMap<Damage, u64>,
     /// The operations that took effect.
     operations: BTreeMap<Operation, u64>,
+    tier_operations: BTreeMap<TierOperation, u64>,
     /// The moves that were completed.
     moves: BTreeMap<MoveReason, u64>,
     occurrences: BTreeMap<Occurrence, u64>,
@@ -145,6 +183,10 @@ impl Totals {
 
     pub fn count_operation(&mut self, operation: Operation) {
         *self.operations.entry(operation).or_default() += 1;
+    }
+
+    pub fn count_tier_operation(&mut self, operation: TierOperation) {
+        *self.tier_operations.entry(operation).or_default() += 1;
     }
 
     pub fn count_move(&mut self, reason: MoveReason) {
@@ -195,6 +237,32 @@ impl Totals {
         }
     }
 
+    /// Fails unless a round of histories has used the store. A long run must also have the rarer events.
+    pub fn assert_tiering(&self, setup: Setup, is_long: bool) {
+        use Occurrence::{
+            FailedRemoteRead, RemoteReadOfQueue, RequestedLogStart, RetainedLogStart,
+            StartAtRemoteEnd,
+        };
+        self.assert_occurred(&Occurrence::OF_TIERING);
+        if setup.has_queue {
+            self.assert_occurred(&[RemoteReadOfQueue]);
+        }
+        if !is_long {
+            return;
+        }
+        self.assert_occurred(&[FailedRemoteRead, RequestedLogStart]);
+        self.transactions.assert_not_vacuous();
+        self.assert_moves();
+        if !setup.has_transactions {
+            self.assert_all_faults();
+            assert_counted(&self.tier_operations, &TierOperation::ALL.map(|(it, _)| it));
+            self.assert_occurred(&[RetainedLogStart, StartAtRemoteEnd]);
+        }
+        if setup.has_queue {
+            self.assert_queues(setup.has_transactions);
+        }
+    }
+
     /// Fails unless operators and the balancer have moved replicas.
     pub fn assert_moves(&self) {
         assert_counted(&self.moves, &[MoveReason::Manual, MoveReason::Balance]);
@@ -240,6 +308,7 @@ impl Totals {
         add_counts(&mut self.damages, &other.damages);
         add_counts(&mut self.alterations, &other.alterations);
         add_counts(&mut self.operations, &other.operations);
+        add_counts(&mut self.tier_operations, &other.tier_operations);
         add_counts(&mut self.moves, &other.moves);
         add_counts(&mut self.occurrences, &other.occurrences);
     }
@@ -286,6 +355,9 @@ impl fmt::Display for Totals {
         }
         if self.transactions.comparisons > 0 {
             writeln!(f, "{}", self.transactions)?;
+        }
+        if !self.tier_operations.is_empty() {
+            writeln!(f, "operations on tiers: {:?}", self.tier_operations)?;
         }
         if !self.operations.is_empty() {
             writeln!(f, "operations: {:?}\ncompleted moves: {:?}", self.operations, self.moves)?;

@@ -26,6 +26,7 @@ use crate::queues::QueueCourse;
 use crate::quorum::{Quorum, QuorumHandle};
 use crate::setup::Setup;
 use crate::themes::Theme;
+use crate::tiering::{TierOperation, TieringCourse};
 use crate::topic::TopicPlan;
 use crate::totals::{Occurrence, Totals};
 use crate::transactions::Transactions;
@@ -58,6 +59,10 @@ pub enum Event {
     Vote,
     /// A random operation in a history with moves.
     Reorganise,
+    /// An operation in a history with tiered topics.
+    Tier(TierOperation),
+    /// The end of such an operation, with the machine that it concerns.
+    EndTier(TierOperation, usize),
 }
 
 impl Event {
@@ -105,6 +110,8 @@ pub struct World {
     pub transactions: Option<Transactions>,
     /// `None` in a history without a queue, and until its topics exist.
     pub queue: Option<QueueCourse>,
+    /// `None` in a history without tiered topics.
+    pub tiering: Option<TieringCourse>,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
     lag_removals: LagRemovals,
@@ -154,7 +161,7 @@ impl World {
         let mut machines: Vec<Machine> = (0..count).map(machine).collect();
         let moves = setup.has_moves.then(|| MovePlan::new(&mut machines, &mut rng));
         let is_asked = std::env::var("DURABILITY").is_ok_and(|it| it == "replicated");
-        let may_lose = (is_asked || rng.u8(..8) == 0)
+        let may_lose = (is_asked || rng.u8(..8) == 0 || setup.has_tiering && rng.u8(..4) == 0)
             && !theme.needs_spare_copies()
             && !setup.has_transactions;
         // With moves, brokers without a vote take the places of voters that leave.
@@ -183,18 +190,26 @@ impl World {
             stalls: Stalls::new(),
             transactions: None,
             queue: None,
+            tiering: None,
             clients: Vec::new(),
             invariants: Invariants::default(),
             lag_removals: LagRemovals::default(),
             events: BTreeMap::new(),
             added: 0,
         };
-        for index in 0..world.members().count() {
-            world.add(Duration::ZERO, Event::Start(index));
-        }
-        world.totals.note(Occurrence::HistoryWithQuorum, has_quorum.into());
-        world.totals.note(Occurrence::HistoryWithJournal, has_journal.into());
+        world.begin(seed, setup, has_journal);
         world
+    }
+
+    fn begin(&mut self, seed: u64, setup: Setup, has_journal: bool) {
+        for index in 0..self.members().count() {
+            self.add(Duration::ZERO, Event::Start(index));
+        }
+        if setup.has_tiering {
+            self.choose_store(seed);
+        }
+        self.totals.note(Occurrence::HistoryWithQuorum, self.has_quorum.into());
+        self.totals.note(Occurrence::HistoryWithJournal, has_journal.into());
     }
 
     pub fn add(&mut self, at: Duration, event: Event) {
@@ -217,6 +232,8 @@ impl World {
             Event::Start(index) => self.start(index),
             Event::Operate => self.operate(),
             Event::Reorganise => self.reorganise(),
+            Event::Tier(operation) => self.operate_tiers(operation),
+            Event::EndTier(operation, index) => self.end_tier_operation(operation, index),
             Event::Vote => {
                 self.vote();
                 Ok(())
@@ -406,6 +423,7 @@ impl World {
                     has_duplicates: self.network.duplicated > 0,
                     has_transactions: self.transactions.is_some(),
                     queue_limits: self.queue.as_ref().map(|queue| queue.plan.limits),
+                    tiering: machine.tiering.as_ref(),
                     driver_defect: machine.driver_defect,
                     history: &mut self.history,
                     totals: &mut self.totals,
@@ -468,6 +486,7 @@ impl World {
         checked?;
         self.follow_controller(index)?;
         self.check_transactions(index)?;
+        self.check_tiering(index)?;
         if self.moves.is_some() {
             self.check_moves(index)?;
             self.retire_removed();

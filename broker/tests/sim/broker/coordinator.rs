@@ -23,6 +23,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 
 use super::outbound::{Awaited, Outbound, Suspect};
 use super::process::ProcessContext;
+use super::remote_reads::complete;
 use super::shard::{ImageTopics, Requester, Shard};
 use crate::messages::{ClientResponse, Message, Outgoing};
 use crate::transactions::{Body, Call, Content, Copied, Reply, TransactionTotals, Write};
@@ -141,7 +142,7 @@ impl Coordinator {
                 }
             }
             Body::Read(offset) => {
-                read(at, offset, broker).map(|reply| respond(from, Ok(reply), context))
+                read(at, offset, broker, context).map(|reply| respond(from, Ok(reply), context))
             }
         };
         if let Err(code) = begun {
@@ -400,7 +401,12 @@ fn commit_of(group: &str, partition: TopicPartition, offset: Offset) -> Commit {
     }
 }
 
-fn read(at: TopicPartition, offset: Offset, broker: &Surroundings) -> Result<Reply, ErrorCode> {
+fn read(
+    at: TopicPartition,
+    offset: Offset,
+    broker: &Surroundings,
+    context: &mut ProcessContext<'_>,
+) -> Result<Reply, ErrorCode> {
     let request = ReadRequest {
         from: ReadFrom::Leader,
         leader_epoch: LeaderEpoch::UNCHECKED,
@@ -410,7 +416,7 @@ fn read(at: TopicPartition, offset: Offset, broker: &Surroundings) -> Result<Rep
         at_least_one: true,
         isolation: Isolation::ReadCommitted,
     };
-    let fetched = broker.table.ask(at, |partition| partition.fetch(&request));
+    let fetched = broker.table.ask(at, |it| complete(it, it.fetch(&request)?, context));
     let mut fetched = fetched.map_err(|error| error.code())?;
     let aborted = std::mem::take(&mut fetched.aborted);
     Ok(Reply::Read(fetched.into_records().to_bytes().unwrap(), aborted))

@@ -15,6 +15,7 @@
 //! | `healer`, `peers` | `Healer`, `Repairs` | `Partition::repair`, `Partition::read_for_replica` |
 //! | `coordinator`, `shard`, `outbound` | `coordinator/`, and the handlers of transactions; only in histories with them or a queue | `ShardState`, `Partition` |
 //! | `queue` | `coordinator/queues/`, `api/queues/`, and the append of dead letters | `Queue`, `LedLogs`, `Letters` |
+//! | `tiering`, `remote_reads` | `tiering/driver/`, `remote_reads/` and the cache; only in histories with tiered topics | `Uploads`, `LogStarts`, `CatalogWriter`, `sweep`, `Objects` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
 //!
@@ -30,6 +31,8 @@
 //! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that relies on the order of
 //!   connections if the request is older than the load of its shard.
 //! - A queue steps at every event of its broker. It has no share sessions and no heartbeats.
+//! - Each step of tiering, even a whole sweep, sends its requests to the store at one instant, and repeats none of them. Brokers
+//!   do not report the state of their store.
 
 mod balancing;
 mod calls;
@@ -43,11 +46,13 @@ mod outbound;
 mod peers;
 mod process;
 mod queue;
+mod remote_reads;
 mod replicas;
 mod serving;
 mod shard;
 mod stale_reply;
 mod submissions;
+mod tiering;
 
 pub use balancing::BALANCER;
 pub use peers::Peers;

@@ -10,7 +10,7 @@ use thalweg_broker::cluster::{
     BalanceReport, ClusterCall, ClusterReply, ControllerCore, ControllerRequest,
     ControllerResponse, Endpoint, EntryId, FileMetadataLog, FileMetadataLogOptions, Heartbeat,
     Image, METADATA_VERSION, MetadataError, MetadataIndex, OFFSETS_TOPIC, Observer, Probed,
-    RegisteredDirectory, Registering, Registration, Replies, Rules, Unfencing,
+    RegisteredDirectory, Registering, Registration, Replies, Rules, StartRaise, Unfencing,
 };
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
@@ -33,12 +33,14 @@ use super::replicas::Replicas;
 use super::shard::ImageTopics;
 use super::stale_reply::take_stale_for_refused;
 use super::submissions::{Purpose, Submissions};
+use super::tiering::{self, TieringDriver};
 use crate::defects::DriverDefect;
 use crate::history::History;
 use crate::machine::{DiskSpeed, Machine, broker_of, node_of};
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Node, Outgoing};
 use crate::moves::Change;
 use crate::quorum::{QuorumHandle, QuorumLog};
+use crate::tiering::StoreAccess;
 use crate::totals::Totals;
 
 /// The cluster id of all brokers.
@@ -67,6 +69,8 @@ pub struct ProcessContext<'a> {
     pub has_transactions: bool,
     /// `None` in a history without a queue.
     pub queue_limits: Option<Limits>,
+    /// `None` in a history without tiered topics.
+    pub tiering: Option<&'a StoreAccess>,
     pub driver_defect: Option<DriverDefect>,
     pub history: &'a mut History,
     pub totals: &'a mut Totals,
@@ -114,6 +118,8 @@ pub struct Process {
     pub(super) former: Option<Controller>,
     /// `None` in histories without moves.
     balancing: Option<Balancing>,
+    /// `None` until the cluster uses a store.
+    pub tiering: Option<TieringDriver>,
     pub membership: Membership,
     pub(super) submissions: Submissions,
     pub(super) next_reservation: Monotonic,
@@ -146,7 +152,8 @@ impl Process {
         let quorum = machine.quorum.clone();
         let log = QuorumLog::new(log, quorum.clone());
         let mut ids = rng.fork();
-        let mut core = ControllerCore::new(log, Rules::default(), move || ids.u128(..));
+        let rules = Rules { has_store: machine.tiering.is_some(), ..Rules::default() };
+        let mut core = ControllerCore::new(log, rules, move || ids.u128(..));
         let clock = Arc::new(ManualClock::new(wall));
         let is_formed = quorum.is_formed();
         let is_controller = broker == machine.controller && !is_formed;
@@ -162,6 +169,7 @@ impl Process {
             controller,
             former: None,
             balancing: machine.has_balancer.then(Balancing::default),
+            tiering: None,
             stored: core.image(),
             after_restart: None,
             registered_before_recovery: false,
@@ -259,6 +267,11 @@ impl Process {
         for election in heal(replicas, &self.core.image(), peers, &self.clock, totals) {
             self.submit(Purpose::HandOver, &election);
         }
+    }
+
+    /// Asks the controller for the log start of an operator's deletion.
+    pub fn raise_start(&mut self, raise: StartRaise) {
+        self.submit(Purpose::Heads, &ControllerRequest::RaiseStarts { raises: vec![raise] });
     }
 
     /// Closes all logs, so that the next start has nothing to recover.
@@ -511,9 +524,26 @@ impl Process {
             // The flusher must see the records that the coordinator has appended.
             replicas.sync(now, context.speed, context.rng);
         }
+        self.run_tiering(image, context);
         self.stay_unfenced(epoch, image);
         self.settle_restart(epoch, image);
         self.reserve_producer_ids();
+    }
+
+    fn run_tiering(&mut self, image: &Arc<Image>, context: &mut ProcessContext<'_>) {
+        // Requests to the store take effect at once, so a process without power must send none.
+        let access = context.tiering.filter(|_| image.uses_store() && !context.disk.is_down());
+        let Some((access, replicas)) = access.zip(self.replicas.as_ref()) else { return };
+        let mut host = tiering::Host {
+            table: &replicas.table,
+            image,
+            submissions: &mut self.submissions,
+            objects: access.objects.as_ref(),
+            now: self.clock.now(),
+            wall: self.clock.wall(),
+        };
+        let new = || TieringDriver::new(self.broker, access.timing);
+        self.tiering.get_or_insert_with(new).run(&mut host, context);
     }
 
     /// Asks the controller to unfence this broker whenever it is fenced.

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use thalweg_broker::config::GroupSettings;
 use thalweg_broker::coordinator::{
-    self, Answer, LedLogs, QueueCall, QueueReply, ShareStep, StepOutcome, read_for_queue, shard_of,
+    self, Answer, LedLogs, QueueCall, QueueRead, QueueReply, ShareStep, StepOutcome,
+    read_for_queue, shard_of,
 };
 use thalweg_broker::partition::{Commit, Outcome, PartitionError};
 use thalweg_protocol::batch::BatchHeader;
@@ -14,13 +15,14 @@ use thalweg_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicPartition,
 };
 use thalweg_queues::{
-    Chunk, Effect, Letters, Member, Queue, QueueContext, Request, RequestId, ShareId,
+    Chunk, Effect, Letters, Member, Queue, QueueContext, Read, Request, RequestId, ShareId,
 };
 use thalweg_storage::CheckedBatch;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::coordinator::Surroundings;
 use super::process::ProcessContext;
+use super::remote_reads::complete;
 use super::shard::Requester;
 use crate::machine::{EPOCH_MS, node_of};
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing};
@@ -232,10 +234,7 @@ impl QueueDriver {
                 respond(self.requesters.remove(&id).unwrap(), response, context);
             }
             Effect::Read(id, read) => {
-                let chunk = read_for_queue(&broker.table, id, read).map(|(batches, aborted)| {
-                    Chunk::decode(read.from, batches, &aborted, BYTES_MAX).unwrap()
-                });
-                self.inputs.push(Input::Read(id, chunk));
+                self.inputs.push(Input::Read(id, read_chunk(id, read, broker, context)));
             }
             Effect::Call(call) => {
                 let shards = broker.shards();
@@ -276,6 +275,28 @@ impl QueueDriver {
                 .send(Outgoing::Request(node_of(leader), Message::ClientRequest(number, request)));
         }
     }
+}
+
+fn read_chunk(
+    id: ShareId,
+    read: Read,
+    broker: &Surroundings,
+    context: &mut ProcessContext<'_>,
+) -> Result<Chunk, ApiError> {
+    let (batches, aborted) = match read_for_queue(&broker.table, id, read)? {
+        QueueRead::Local(batches, aborted) => (batches, aborted),
+        QueueRead::Remote(_) if context.rng.u8(..8) == 0 => {
+            return Err(ApiError::new(ErrorCode::TimedOut, "the records are being loaded"));
+        }
+        QueueRead::Remote(fetched) => {
+            let fetched = broker.table.ask(id.at, |it| complete(it, fetched, context));
+            let mut fetched = fetched.map_err(|it| ApiError::new(it.code(), it.to_string()))?;
+            context.totals.note(Occurrence::RemoteReadOfQueue, 1);
+            let aborted = std::mem::take(&mut fetched.aborted);
+            (fetched.into_records().to_bytes().unwrap(), aborted)
+        }
+    };
+    Ok(Chunk::decode(read.from, batches, &aborted, BYTES_MAX).unwrap())
 }
 
 fn respond((to, number): Requester, response: ClientResponse, context: &mut ProcessContext<'_>) {

@@ -20,6 +20,7 @@ use thalweg_storage::CheckedBatch;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::process::ProcessContext;
+use super::remote_reads::complete;
 use crate::defects::DriverDefect;
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing};
 use crate::totals::Occurrence;
@@ -161,7 +162,7 @@ impl Serving {
             context.totals.note(Occurrence::FollowerRead, code.is_none().into());
         }
         // The leader checks the position even if it sends the consumer away, because no follower reports a truncation.
-        let records = fetched?.into_records().to_bytes().unwrap();
+        let records = complete(&partition, fetched?, context)?.into_records().to_bytes().unwrap();
         let isr = image.partition(at).into_iter().flat_map(|entry| entry.isr.iter().copied());
         let candidates = isr.filter(|it| Some(*it) == near && *it != self.table.me());
         let follower = near.and_then(|_| partition.choose_read_replica(candidates, request.offset));

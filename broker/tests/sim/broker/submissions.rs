@@ -22,6 +22,10 @@ pub enum Purpose {
     Balance,
     HandOver,
     ChangeIsr(IsrBatch),
+    /// Commits objects, or raises a log start for an operator.
+    Heads,
+    Retention,
+    Catalog,
 }
 
 impl Purpose {
@@ -30,7 +34,12 @@ impl Purpose {
             Self::Unfence => Unfencing::TIMEOUT,
             Self::AfterRestart | Self::ReserveProducerIds => Duration::from_secs(10),
             Self::AssignDirectories => Duration::from_secs(30),
-            Self::ChangeIsr(_) | Self::Balance | Self::HandOver => Duration::from_secs(2),
+            Self::ChangeIsr(_)
+            | Self::Balance
+            | Self::HandOver
+            | Self::Heads
+            | Self::Retention
+            | Self::Catalog => Duration::from_secs(2),
         }
     }
 }

@@ -128,3 +128,12 @@ fn defects_of_transactions_are_caught() {
         ],
     );
 }
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn defects_of_tiering_are_caught() {
+    check(
+        |theme| Setup::of(theme).with_transactions().with_tiering(),
+        &[(Product(Defect::UploadUndecided), Theme::Elections, 4, "another outcome than Abort")],
+    );
+}

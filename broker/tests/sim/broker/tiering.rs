@@ -1,0 +1,251 @@
+//! Tiered storage on one broker: executes the steps of the product's planners, each after a random delay, and runs retention.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use thalweg_broker::base::Monotonic;
+use thalweg_broker::cluster::{Catalog, ControllerRequest, Image};
+use thalweg_broker::partition::Table;
+use thalweg_broker::tiering::{
+    CatalogStep, CatalogWriter, LogStarts, RetentionFacts, UploadFacts, UploadStep, Uploads,
+    led_partitions, newest_catalog, sweep,
+};
+use thalweg_protocol::{BrokerId, TimestampMs};
+use thalweg_remote::{Chain, Condition, Objects};
+
+use super::process::ProcessContext;
+use super::submissions::{Purpose, Submissions};
+use crate::tiering::Timing;
+use crate::totals::Occurrence;
+
+const TICK: Duration = Duration::from_millis(100);
+const RETENTION_INTERVAL: Duration = Duration::from_millis(300);
+
+/// The time that most steps take at most.
+const USUAL_STEP_MS_MAX: u64 = 20;
+
+/// The parts of the process on which the driver works during one event.
+pub struct Host<'a> {
+    pub table: &'a Table,
+    pub image: &'a Arc<Image>,
+    pub submissions: &'a mut Submissions,
+    /// `None` without `tiering.url`.
+    pub objects: Option<&'a Objects>,
+    pub now: Monotonic,
+    pub wall: TimestampMs,
+}
+
+impl Host<'_> {
+    fn submit(&mut self, purpose: Purpose, request: &ControllerRequest) {
+        self.submissions.submit(purpose, request, self.image, self.now);
+    }
+
+    fn awaits(&self, purpose: &Purpose) -> bool {
+        self.submissions.is_under_way(|it| it == purpose)
+    }
+}
+
+#[derive(Debug)]
+enum Work {
+    Upload(Box<UploadStep>),
+    ReadOldest(Chain),
+    Catalog(CatalogStep),
+    Sweep(Arc<Catalog>),
+}
+
+#[derive(Debug)]
+pub struct TieringDriver {
+    timing: Timing,
+    uploads: Uploads,
+    starts: LogStarts,
+    catalogs: CatalogWriter,
+    /// Each with the time at which it takes effect and ends.
+    pending: Vec<(Monotonic, Work)>,
+    next_tick: Monotonic,
+    next_round: Monotonic,
+}
+
+/// The simulated store answers at once.
+pub(super) fn at_once<T>(requests: impl Future<Output = T>) -> T {
+    requests.now_or_never().unwrap()
+}
+
+impl TieringDriver {
+    pub fn new(me: BrokerId, timing: Timing) -> Self {
+        Self {
+            timing,
+            uploads: Uploads::new(timing.uploads),
+            starts: LogStarts::default(),
+            catalogs: CatalogWriter::new(me, timing.uploads.interval),
+            pending: Vec::new(),
+            next_tick: Monotonic::ZERO,
+            next_round: Monotonic::ZERO,
+        }
+    }
+
+    /// Does all work that is due.
+    pub fn run(&mut self, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {
+        let now = host.now;
+        let due: Vec<_> = self.pending.extract_if(.., |(at, _)| *at <= now).collect();
+        if due.is_empty() && now < self.next_tick {
+            return;
+        }
+        for (_, work) in due {
+            self.execute(work, host, context);
+        }
+        if now >= self.next_tick {
+            self.next_tick = now.plus(TICK);
+            self.observe(host, context);
+        }
+        for step in self.uploads.next(now, &mut || context.rng.u64(..)) {
+            self.begin(Work::Upload(Box::new(step)), now, context);
+        }
+        if host.objects.is_some() {
+            self.control(host, context);
+        }
+    }
+
+    fn begin(&mut self, work: Work, now: Monotonic, context: &mut ProcessContext<'_>) {
+        let ms_max = self.timing.step_ms_max;
+        let ms_max = if context.rng.u8(..20) == 0 { ms_max } else { ms_max.min(USUAL_STEP_MS_MAX) };
+        self.pending.push((now.plus(Duration::from_millis(context.rng.u64(1..=ms_max))), work));
+    }
+
+    /// Shows the planners the partitions that this broker leads, and applies retention.
+    fn observe(&mut self, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {
+        let mut led = led_partitions(host.table, host.image);
+        self.uploads.observe(led.iter().filter_map(UploadFacts::of).collect(), host.now);
+        self.starts.observe(&led);
+        let is_round = host.now >= self.next_round;
+        led.retain(|led| is_round || self.starts.is_urgent(led));
+        if !host.awaits(&Purpose::Retention) {
+            let facts: Vec<_> = led.iter().map(RetentionFacts::of).collect();
+            let round = self.starts.round(&facts, host.wall);
+            for chain in round.reads {
+                self.begin(Work::ReadOldest(chain), host.now, context);
+            }
+            if !round.raises.is_empty() {
+                context.log(|| format!("raises {:?}", round.raises));
+                let request = ControllerRequest::RaiseStarts { raises: round.raises };
+                host.submit(Purpose::Retention, &request);
+            }
+        }
+        if is_round {
+            self.next_round = host.now.plus(RETENTION_INTERVAL);
+            trim_logs(host, context);
+        }
+    }
+
+    /// Begins the controller's next step for a catalog, and its next sweep.
+    fn control(&mut self, host: &Host<'_>, context: &mut ProcessContext<'_>) {
+        let is_writing = self.pending.iter().any(|(_, work)| matches!(work, Work::Catalog(_)));
+        if !is_writing && !host.awaits(&Purpose::Catalog) {
+            let label = (host.wall, context.rng.u64(..));
+            if let Some(step) = self.catalogs.next(host.image, host.now, label) {
+                self.begin(Work::Catalog(step), host.now, context);
+            }
+        }
+        if self.catalogs.written().is_none() {
+            self.pending.retain(|(_, work)| !matches!(work, Work::Sweep(_)));
+        } else if !self.pending.iter().any(|(_, work)| matches!(work, Work::Sweep(_))) {
+            let at = host.now.plus(self.timing.sweep_delay);
+            self.pending
+                .extend(self.catalogs.written().map(|it| (at, Work::Sweep(Arc::clone(it)))));
+        }
+    }
+
+    fn execute(&mut self, work: Work, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {
+        match work {
+            Work::Upload(step) => self.upload(*step, host, context),
+            Work::ReadOldest(chain) => {
+                let oldest = host.objects.and_then(|objects| at_once(objects.oldest(&chain)).ok());
+                self.starts.list_read(&chain, oldest);
+            }
+            Work::Catalog(step) => self.write_catalog(step, host, context),
+            Work::Sweep(catalog) => {
+                let image = Arc::clone(host.image);
+                let swept = at_once(sweep(host.objects.unwrap(), &catalog, &|| Arc::clone(&image)));
+                context.log(|| format!("sweeps from {}: {swept:?}", catalog.label().name));
+                context.totals.note(Occurrence::SweptObject, swept.deleted_objects);
+            }
+        }
+    }
+
+    fn upload(&mut self, step: UploadStep, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {
+        let now = host.now;
+        match step {
+            UploadStep::ReadList(job, chain) => {
+                let list = at_once(host.objects.unwrap().list_after(&chain));
+                self.uploads.list_read(job, list.map_err(|it| it.to_string()), now);
+            }
+            UploadStep::Build(job, order) => {
+                let partition = host.table.get(job.partition).map_err(|it| it.to_string());
+                let built = partition.and_then(|partition| order.build(&partition));
+                if let Err(problem) = &built {
+                    context.log(|| format!("cannot build an object: {problem}"));
+                }
+                self.uploads.built(job, built, now);
+            }
+            UploadStep::Upload(job, built) => {
+                let stored = at_once(host.objects.unwrap().upload(&built));
+                let stored = stored.map_err(|it| it.to_string());
+                context.log(|| {
+                    format!("uploads {}: {stored:?}", built.object.name.key(job.partition))
+                });
+                context.totals.note(Occurrence::UploadedObject, stored.is_ok().into());
+                context.totals.note(Occurrence::FailedUpload, stored.is_err().into());
+                self.uploads.stored(job, stored, now);
+            }
+            UploadStep::Check => {
+                let newest =
+                    host.objects.and_then(|it| at_once(newest_catalog(&**it.store())).ok());
+                self.uploads.checked(newest.map(|it| host.image.tiering().ownership(it)), now);
+            }
+            UploadStep::Commit(extensions) => {
+                context.log(|| format!("commits {extensions:?}"));
+                host.submit(Purpose::Heads, &ControllerRequest::ExtendHeads { extensions });
+            }
+        }
+    }
+
+    fn write_catalog(
+        &mut self,
+        step: CatalogStep,
+        host: &mut Host<'_>,
+        context: &mut ProcessContext<'_>,
+    ) {
+        let store = host.objects.unwrap().store();
+        match step {
+            CatalogStep::Check => {
+                if let Ok(newest) = at_once(newest_catalog(&**store)) {
+                    self.catalogs.checked(newest);
+                }
+            }
+            CatalogStep::Submit(request) => host.submit(Purpose::Catalog, &request),
+            CatalogStep::Store(catalog) => {
+                let key = catalog.label().name.key();
+                let stored = at_once(store.put(&key, catalog.encode(), Condition::Always));
+                context.log(|| format!("stores {key}: {:?}", stored.as_ref().err()));
+                if stored.is_ok() {
+                    context.totals.note(Occurrence::StoredCatalog, 1);
+                    self.catalogs.stored();
+                }
+            }
+        }
+    }
+}
+
+/// Applies local retention. The checks do not know the records that it would delete in other topics.
+fn trim_logs(host: &Host<'_>, context: &mut ProcessContext<'_>) {
+    for partition in host.table.online().iter().filter(|it| it.settings().tiering.is_some()) {
+        let before = partition.reader().local_start();
+        // Ignore the result: a failure changes the state of the directory.
+        drop(partition.clean(host.wall));
+        let local_start = partition.reader().local_start();
+        if before < local_start {
+            context.log(|| format!("{partition}: local start {local_start}"));
+            context.totals.note(Occurrence::TrimmedLog, 1);
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! The store, the topics and the last checks that a history with tiered topics adds to the course of other histories.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use fastrand::Rng;
+use futures_util::FutureExt;
+use thalweg_broker::cluster::{AttachOrder, ControllerRequest, TopicChange};
+use thalweg_broker::tiering::newest_catalog;
+use thalweg_protocol::{PartitionIndex, TopicPartition};
+use thalweg_remote::{Objects, Part, SimFaults, SimStore, Store};
+
+use super::bucket::Bucket;
+use super::checks::Checks;
+use super::objects::place_of;
+use super::plan::{STOP_UPLOADS, Setting, StoreAccess, Timing, choose_settings};
+use crate::client::Role;
+use crate::consumer::Consumer;
+use crate::invariants::{CheckResult, ensure};
+use crate::messages::Node;
+use crate::producer::{Producer, Workload};
+use crate::scenario::{RECOVERY_MAX, TOPIC};
+use crate::themes::Theme;
+use crate::topic::TopicPlan;
+use crate::totals::Occurrence;
+use crate::world::World;
+
+/// A tiered topic that an operator may delete while it gets records.
+pub const PASSING_TOPIC: &str = "passing";
+
+/// Room for a few trailers.
+const TRAILER_BYTES_MAX: usize = 8 * 1024;
+
+/// The time between two looks at the whole store at the end of a history.
+const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+
+pub struct TieringCourse {
+    pub(super) bucket: Bucket,
+    pub(super) checks: Checks,
+    /// The partition of [`PASSING_TOPIC`] while it exists.
+    passing: Option<TopicPartition>,
+    /// The machines that lack the right store.
+    misconfigured: BTreeSet<usize>,
+    /// The time at which a controller that no broker hears may be lost.
+    pub(super) muted_until: Option<Duration>,
+    /// The faults have ended, and with them the operations.
+    pub(super) has_ended: bool,
+}
+
+/// The store that a broker is given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Given {
+    Right,
+    /// An empty folder, as if the right one were not mounted.
+    Wrong,
+    Nothing,
+}
+
+impl World {
+    /// Gives all brokers the store. Call it before they start, or before they have a tiered topic.
+    pub fn add_store(&mut self, store: SimStore, timing: Timing) {
+        let bucket = Bucket::new(store);
+        let checks = Checks::new(&bucket);
+        let (passing, misconfigured) = (None, BTreeSet::new());
+        self.tiering = Some(TieringCourse {
+            bucket,
+            checks,
+            passing,
+            misconfigured,
+            muted_until: None,
+            has_ended: false,
+        });
+        for index in 0..self.machines.len() {
+            self.machines[index].tiering = Some(StoreAccess { timing, objects: None });
+            self.give_store(index, Given::Right);
+        }
+    }
+
+    /// Chooses the store and the timers of a seed.
+    pub fn choose_store(&mut self, seed: u64) {
+        self.add_store(SimStore::new(seed), Timing::new(&mut Rng::with_seed(!seed)));
+    }
+
+    pub(super) fn course(&mut self) -> &mut TieringCourse {
+        self.tiering.as_mut().unwrap()
+    }
+
+    /// Changes the store of a broker. Its planners forget everything, as in a restart.
+    pub(super) fn give_store(&mut self, index: usize, given: Given) {
+        let store: Option<Arc<dyn Store>> = match given {
+            Given::Right => Some(Arc::new(self.course().bucket.clone())),
+            Given::Wrong => Some(Arc::new(SimStore::new(0))),
+            Given::Nothing => None,
+        };
+        self.course().misconfigured.retain(|other| *other != index);
+        self.course().misconfigured.extend((given != Given::Right).then_some(index));
+        let machine = &mut self.machines[index];
+        machine.tiering.as_mut().unwrap().objects =
+            store.map(|store| Objects::new(store, TRAILER_BYTES_MAX));
+        machine.process.iter_mut().for_each(|process| process.tiering = None);
+        self.history.log(Node::Broker(index), || format!("store: {given:?}"));
+    }
+
+    /// Changes settings of the topic. Returns whether that has changed the metadata.
+    pub(super) fn configure(&mut self, settings: &[Setting]) -> Result<bool, String> {
+        let edit = |(name, to): &Setting| ((*name).to_owned(), Some((*to).to_owned()).into());
+        let configs = settings.iter().map(edit).collect();
+        let change = TopicChange { name: TOPIC.to_owned(), configs, ..TopicChange::default() };
+        self.request(&ControllerRequest::AlterTopics {
+            changes: vec![change],
+            validate_only: false,
+        })
+    }
+
+    /// Switches tiering on, and returns the clients that a history with tiered topics has besides `roles`.
+    pub fn begin_tiering(&mut self, roles: &[Role]) -> Result<Vec<Role>, String> {
+        // The checks of transactions need all records that no reader has got.
+        let settings = choose_settings(self.transactions.is_none(), &mut self.planner);
+        ensure(self.configure(&settings)?, || format!("vacuous: {settings:?} are refused"))?;
+        let mut added = Vec::new();
+        if !roles.iter().any(|role| matches!(role, Role::Consumer(_))) {
+            let topic = self.invariants.image().topic_named(TOPIC).unwrap();
+            added.extend(topic.partition_ids().map(|at| Role::Consumer(Consumer::new(at, None))));
+        }
+        // A recovery may undo a deletion, but cannot bring back the records.
+        if self.theme != Theme::Recoveries && self.planner.u8(..4) == 0 {
+            added.push(self.create_passing_topic(&settings)?);
+        }
+        Ok(added)
+    }
+
+    /// Returns its producer.
+    fn create_passing_topic(&mut self, settings: &[Setting]) -> Result<Role, String> {
+        let plan = TopicPlan { partitions: 1, ..self.topic.clone().unwrap() };
+        let mut topic = plan.request(PASSING_TOPIC);
+        topic.configs.extend(settings.iter().map(|(name, to)| ((*name).into(), (*to).into())));
+        let topics = vec![topic];
+        self.request(&ControllerRequest::CreateTopics { topics, validate_only: false })?;
+        let id = self.invariants.image().topic_named(PASSING_TOPIC).unwrap().id;
+        let at = TopicPartition::new(id, PartitionIndex::new(0));
+        self.partitions.push(at);
+        self.course().passing = Some(at);
+        let workload = Workload { pause_ms_max: 300, slow_after_records: 100, ..plan.workload };
+        Ok(Role::Producer(Producer::new(at, 0, workload)))
+    }
+
+    /// Checks the store, and the broker on this machine after an event.
+    pub fn check_tiering(&mut self, index: usize) -> CheckResult {
+        let Some(course) = &mut self.tiering else { return Ok(()) };
+        course.checks.check((&self.machines, index), &mut self.invariants, &mut self.totals)?;
+        let image = self.invariants.image();
+        if let Some(deleted) = course.passing.take_if(|at| image.partition(*at).is_none()) {
+            self.partitions.retain(|at| *at != deleted);
+            for client in &mut self.clients {
+                if matches!(&client.role, Role::Producer(producer) if producer.at == deleted) {
+                    client.role = Role::Scripted(Vec::new());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The operator's regular work: attaches the store after a recovery, and resumes the uploads in the end. Meanwhile some
+    /// requests that have timed out arrive.
+    pub fn tend_store(&mut self) -> CheckResult {
+        let Some(course) = &self.tiering else { return Ok(()) };
+        let (bucket, has_ended) = (course.bucket.clone(), course.has_ended);
+        let image = Arc::clone(self.invariants.image());
+        let claim = image.tiering().claim();
+        let needs_store = !claim.awaiting.is_empty() || !course.checks.is_owner(&image);
+        while (has_ended || self.rng.u8(..4) > 0) && bucket.apply_late() {
+            self.totals.note(Occurrence::LateStoreRequest, 1);
+            self.check_tiering(self.controller)?;
+        }
+        if needs_store && claim.take_over.is_none() && self.rng.bool() {
+            self.attach(true)?;
+        }
+        if has_ended {
+            self.skip_deleted();
+            let configs = &image.topic_named(TOPIC).unwrap().configs;
+            if configs.get(STOP_UPLOADS).is_some_and(|it| it == "true") {
+                self.configure(&[(STOP_UPLOADS, "false")])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deleted records may have become a lost range, at which a consumer stops until its operator moves it.
+    fn skip_deleted(&mut self) {
+        for client in &mut self.clients {
+            if let Role::Consumer(consumer) = &mut client.role
+                && let Some(log) = self.invariants.expected(consumer.at)
+                && place_of(consumer.offset) < log.deleted
+            {
+                consumer.disconnected();
+                consumer.seek(log.deleted);
+            }
+        }
+    }
+
+    /// Does what `thalweg remote attach` does, unless the store fails.
+    pub(super) fn attach(&mut self, take_over: bool) -> CheckResult {
+        let bucket = self.course().bucket.clone();
+        let read = async {
+            let Some(name) = newest_catalog(&bucket).await.ok()? else { return Some(None) };
+            Some(Some((name, bucket.get(&name.key(), Part::All).await.ok()?.bytes)))
+        };
+        let Some(newest) = read.now_or_never().unwrap() else { return Ok(()) };
+        let image = Arc::clone(self.invariants.image());
+        let is_foreign = !self.course().checks.is_owner(&image);
+        let order = AttachOrder { ignore_catalog: newest.is_none(), newest, take_over };
+        if self.request(&ControllerRequest::AttachStore { order, validate_only: false })? {
+            self.totals.note(Occurrence::Attachment, 1);
+            self.totals.note(Occurrence::AdoptedCatalog, is_foreign.into());
+        }
+        Ok(())
+    }
+
+    /// Ends the operations and the faults of the store.
+    pub fn end_tier_operations(&mut self) {
+        let Some(course) = &mut self.tiering else { return };
+        course.has_ended = true;
+        course.bucket.set_faults(SimFaults::default());
+        course.bucket.set_outage(None);
+        let failed = course.bucket.store.counts().faults;
+        self.totals.note(Occurrence::FailedStoreRequest, failed);
+        for index in self.course().misconfigured.clone() {
+            self.give_store(index, Given::Right);
+        }
+    }
+
+    /// Waits until the newest catalog lists all records, and the store has nothing else.
+    pub fn judge_tiering(&mut self) -> CheckResult {
+        if self.tiering.is_none() {
+            return Ok(());
+        }
+        self.tend_store()?;
+        let end = self.now + RECOVERY_MAX;
+        while let Err(wrong) = self.check_is_tidy() {
+            ensure(self.now < end, || format!("{wrong}\n{}", self.describe()))?;
+            let next = self.now + LOOK_INTERVAL;
+            while self.now < next {
+                self.step()?;
+            }
+        }
+        self.tiering.as_mut().unwrap().checks.objects.check_outcomes(&self.invariants)
+    }
+
+    fn check_is_tidy(&self) -> CheckResult {
+        let TieringCourse { bucket, checks, .. } = self.tiering.as_ref().unwrap();
+        let image = self.invariants.image();
+        let mut needed =
+            BTreeSet::from_iter(checks.newest.as_ref().map(|it| it.label().name.key()));
+        for at in image.tiered_topics().flat_map(|topic| topic.partition_ids()) {
+            let (head, end) = (image.tiering().head(at), self.invariants.committed(at).len());
+            let saved = head.filter(|head| place_of(head.saved_end) == end);
+            let head =
+                saved.ok_or_else(|| format!("{at} ends at {end}, but has the head {head:?}"))?;
+            needed.extend(checks.objects.list(at, &head)?.iter().map(|it| it.name.key(at)));
+        }
+        let orphan = bucket.store.keys().into_iter().find(|key| !needed.contains(key));
+        orphan.map_or(Ok(()), |key| Err(format!("a needless object stays in the store: {key}")))
+    }
+}

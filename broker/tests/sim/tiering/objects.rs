@@ -1,0 +1,162 @@
+//! Compares the objects in the store with the committed records. Each object is read once, and afterwards only compared with its
+//! former bytes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::batch::{AbortFilter, BatchReader};
+use thalweg_protocol::{AbortedTransaction, Isolation, Offset, ProducerId, TopicPartition};
+use thalweg_remote::{Chain, Objects};
+use thalweg_storage::Head;
+use thalweg_storage::object::{BlockRead, ObjectRef};
+
+use super::bucket::Bucket;
+use crate::invariants::{CheckResult, Invariants, ensure};
+use crate::records::{Kind, Record, records_of};
+
+pub fn place_of(offset: Offset) -> usize {
+    usize::try_from(offset.get()).unwrap()
+}
+
+#[derive(Debug)]
+struct Verified {
+    bytes: Bytes,
+    /// `None` in a lost range.
+    last: Option<Record>,
+}
+
+/// A batch of a transaction, as an object shows it to a consumer.
+#[derive(Debug)]
+struct Shown {
+    at: TopicPartition,
+    offset: Offset,
+    producer: ProducerId,
+    is_visible: bool,
+}
+
+#[derive(Debug)]
+pub struct StoredObjects {
+    bucket: Bucket,
+    /// Without a cache.
+    objects: Objects,
+    /// By key.
+    verified: BTreeMap<String, Verified>,
+    /// The batches whose markers are not committed yet.
+    undecided: Vec<Shown>,
+}
+
+impl StoredObjects {
+    pub fn new(bucket: &Bucket) -> Self {
+        let objects = Objects::new(Arc::new(bucket.store.clone()), 0);
+        Self { bucket: bucket.clone(), objects, verified: BTreeMap::new(), undecided: Vec::new() }
+    }
+
+    /// Forgets the objects that were deleted or overwritten. Returns whether there were any.
+    pub fn forget_changed(&mut self) -> bool {
+        let (count, store) = (self.verified.len(), &self.bucket.store);
+        self.verified.retain(|key, known| store.object(key).is_some_and(|it| it == known.bytes));
+        self.verified.len() < count
+    }
+
+    /// The objects of a head, from its log start on.
+    pub fn list(&self, at: TopicPartition, head: &Head) -> Result<Vec<ObjectRef>, String> {
+        let Some(chain) = Chain::of(at, head) else { return Ok(Vec::new()) };
+        self.bucket.inspect(self.objects.all(&chain)).map_err(|error| unreadable(&error))
+    }
+
+    /// Checks the objects of a head, and returns their last record. Only the offsets below `excused_end` may be lost.
+    pub fn check(
+        &mut self,
+        (at, head): (TopicPartition, &Head),
+        excused_end: Offset,
+        committed: &[Record],
+    ) -> Result<Option<Record>, String> {
+        let (objects, mut last) = (self.list(at, head)?, None);
+        let mut end =
+            objects.first().map_or(head.log_start, |it| it.name.first.min(head.log_start));
+        for object in objects {
+            let (name, key) = (object.name, object.name.key(at));
+            ensure(name.first == end, || format!("has a gap or an overlap at offset {end}"))?;
+            end = name.end;
+            if !self.verified.contains_key(&key) {
+                ensure(!object.is_lost() || end <= excused_end, || {
+                    format!("has lost the records of {name}, which nobody has deleted")
+                })?;
+                let bytes = self.bucket.store.object(&key).ok_or_else(|| unreadable(&name))?;
+                let last = self.compare(at, object, committed)?;
+                self.verified.insert(key.clone(), Verified { bytes, last });
+            }
+            last = self.verified[&key].last;
+        }
+        Ok(last)
+    }
+
+    /// Reads the whole object, and returns its last record.
+    fn compare(
+        &mut self,
+        at: TopicPartition,
+        object: ObjectRef,
+        committed: &[Record],
+    ) -> Result<Option<Record>, String> {
+        let (name, mut last) = (object.name, None);
+        let (chain, mut from) =
+            (Chain { partition: at, log_start: name.first, last: object }, name.first);
+        while from < name.end && !object.is_lost() {
+            let (below, isolation) = (name.end, Isolation::ReadCommitted);
+            let read = BlockRead { from, bytes_max: 1 << 20, below, at_least_one: true, isolation };
+            let read = self.bucket.inspect(self.objects.read(&chain, &read));
+            let read = read.map_err(|error| unreadable(&error))?;
+            let (batches, start) = (read.bytes().to_bytes().unwrap(), from);
+            for record in records_of(&batches).filter(|it| it.offset >= start.get()) {
+                let known = committed.get(place_of(from));
+                ensure(known.is_some_and(|it| *it == record || it.is_unknown()), || {
+                    format!("has {record:?} in the object {name}, but {known:?} is committed")
+                })?;
+                (from, last) = (from.plus(1), Some(record));
+            }
+            ensure(from > start, || format!("has no record at offset {from} in {name}"))?;
+            self.note_transactions(at, batches, read.aborted());
+        }
+        Ok(last)
+    }
+
+    fn note_transactions(
+        &mut self,
+        at: TopicPartition,
+        batches: Bytes,
+        aborted: &[AbortedTransaction],
+    ) {
+        let mut filter = AbortFilter::new(aborted.iter().copied());
+        for header in BatchReader::new(batches).map(|batch| batch.unwrap().header) {
+            let is_visible = filter.admits(&header);
+            if header.attributes.is_transactional() && !header.attributes.is_control() {
+                let (offset, producer) = (header.base_offset, header.producer);
+                self.undecided.push(Shown { at, offset, producer, is_visible });
+            }
+        }
+    }
+
+    /// Compares the transactions in the objects with the markers that were committed since the last call.
+    pub fn check_outcomes(&mut self, invariants: &Invariants) -> CheckResult {
+        for shown in std::mem::take(&mut self.undecided) {
+            let mut later = invariants.committed(shown.at).iter().skip(place_of(shown.offset));
+            let marker = later.find_map(|record| match record.kind {
+                Kind::Marker(outcome) if outcome.pair.id == shown.producer => Some(outcome.marker),
+                _ => None,
+            });
+            match marker {
+                Some(marker) => ensure(shown.is_visible == (marker == Marker::Commit), || {
+                    format!("the store has another outcome than {marker:?}: {shown:?}")
+                })?,
+                None => self.undecided.push(shown),
+            }
+        }
+        Ok(())
+    }
+}
+
+fn unreadable(what: &impl std::fmt::Display) -> String {
+    format!("needs an object that is missing or overwritten: {what}")
+}
