@@ -37,7 +37,10 @@ async fn send(site: &Site, values: &[&str]) {
 async fn backlog_keeps_key_order_through_outage_and_election() {
     let mut site = Site::with_mock(1).await;
     create(&site.client, "dead", 1, &[]).await;
+    // With one object, the first read scans the whole backlog.
+    site.set("remote.log.copy.disable", "true").await;
     send(&site, &["a1", "b1", "a2", "b2", "a3"]).await;
+    site.set("remote.log.copy.disable", "false").await;
     site.evict(5).await;
     let queue = NewQueue::new("mail")
         .topic(OLD)
