@@ -1,4 +1,4 @@
-//! Holds every reader against the model, in the original cluster and in a restored backup.
+//! Holds every reader against the model, in the original cluster, in a restored backup, and with tiered topics.
 
 use serde_json::{Value, json};
 
@@ -17,8 +17,19 @@ const RANGES: [Days; 4] = [
 #[ignore = "slow: runs real processes"]
 fn every_reader_tells_the_truth() {
     let original = Site::build();
+    check(&[("original", &original), ("restored", &original.restored())]);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn every_reader_tells_the_truth_about_the_store() {
+    let store = tempfile::tempdir().unwrap();
+    check(&[("tiered", &Site::build_tiered(store.path()))]);
+}
+
+fn check(sites: &[(&str, &Site)]) {
     let mut complaints = Vec::new();
-    for (name, site) in [("original", &original), ("restored", &original.restored())] {
+    for (name, site) in sites {
         for topic in &site.topics {
             let found =
                 [compare_readers(site, topic), compare_keys(site, topic), compare_lag(site, topic)]

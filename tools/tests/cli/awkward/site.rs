@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tempfile::TempDir;
-use thalweg_client::{Client, Record, TimestampMs};
+use thalweg_client::{AlterTopic, Client, Record, TimestampMs};
 use thalweg_harness::schemas::Registry;
 use thalweg_harness::{Broker, Ran, run, thalweg, until_async, until_blocking};
 use tokio::runtime::Runtime;
@@ -33,7 +33,42 @@ pub struct Site {
 
 impl Site {
     pub fn build() -> Self {
-        let mut site = Self::start(model::topics(), tempfile::tempdir().unwrap());
+        Self::build_with(&[])
+    }
+
+    /// The same topics with all records that can be uploaded only in the store. Compacted topics cannot be tiered.
+    pub fn build_tiered(store: &Path) -> Self {
+        let mut site = Self::build_with(&[
+            format!("tiering.url=file://{}", store.display()),
+            "tiering.interval_ms=100".to_owned(),
+            "tiering.upload_delay_ms=100".to_owned(),
+            "storage.retention_check_interval_ms=100".to_owned(),
+            // The segments before an open transaction must end.
+            "topic_defaults.segment.ms=1".to_owned(),
+        ]);
+        site.topics.retain(|topic| !topic.has(State::Compacted));
+        let admin = site.client().admin();
+        site.runtime.block_on(async {
+            for topic in &site.topics {
+                let tiered = AlterTopic::new(topic.name).set("remote.storage.enable", "true");
+                admin.alter_topic(tiered.set("local.retention.ms", "1")).await.unwrap();
+            }
+            for topic in &site.topics {
+                let end = i64::try_from(topic.entries.len()).unwrap();
+                let end = topic.offsets_of(State::Open).first().copied().unwrap_or(end);
+                until_async("the records leave the disk", async || {
+                    let tiers = admin.describe_tiers(topic.name).await.unwrap_or_default();
+                    let is_remote = tiers.first().is_some_and(|it| it.local_start.get() == end);
+                    if is_remote { Ok(()) } else { Err(format!("{tiers:?}")) }
+                })
+                .await;
+            }
+        });
+        site
+    }
+
+    fn build_with(settings: &[String]) -> Self {
+        let mut site = Self::start(model::topics(), tempfile::tempdir().unwrap(), settings);
         site.run("cluster set balance=off").good();
         for topic in site.topics.clone() {
             let policy = if topic.has(State::Compacted) { "compact" } else { "delete" };
@@ -52,7 +87,7 @@ impl Site {
             site.publish(topic);
             assert_eq!(site.broker.stop(), 0);
             damage(&site.data("first"), topic, State::Damaged);
-            site.broker = start_broker(&site.data("first"), &site.registry);
+            site.broker = start_broker(&site.data("first"), settings, &site.registry);
         }
         for topic in &others {
             site.publish(topic);
@@ -61,7 +96,7 @@ impl Site {
         others
             .iter()
             .filter(|topic| topic.has(State::Repaired))
-            .for_each(|topic| site.repair(topic));
+            .for_each(|topic| site.repair(topic, settings));
         site
     }
 
@@ -77,15 +112,15 @@ impl Site {
             .arg("--data-dir")
             .arg(folder.path().join("first"));
         run(&mut restore, b"").good();
-        Self::start(self.topics.iter().cloned().map(Topic::restored).collect(), folder)
+        Self::start(self.topics.iter().cloned().map(Topic::restored).collect(), folder, &[])
     }
 
-    fn start(topics: Vec<Topic>, folder: TempDir) -> Self {
+    fn start(topics: Vec<Topic>, folder: TempDir, settings: &[String]) -> Self {
         let registry = Registry::start();
         for (id, schema) in (1..).zip(SCHEMAS) {
             registry.add(id, "AVRO", schema);
         }
-        let broker = start_broker(&folder.path().join("first"), &registry);
+        let broker = start_broker(&folder.path().join("first"), settings, &registry);
         Self { topics, broker, registry, runtime: Runtime::new().unwrap(), second: None, folder }
     }
 
@@ -149,16 +184,17 @@ impl Site {
     }
 
     /// Damages a second replica, waits for its repair, and lets it lead.
-    fn repair(&mut self, topic: &Topic) {
+    fn repair(&mut self, topic: &Topic, settings: &[String]) {
         let (name, data) = (topic.name, self.data("second"));
-        let mut second = Broker::start_set(&data, &[&format!("join={}", self.broker.address)], &[]);
+        let join = format!("join={}", self.broker.address);
+        let mut second = start_set(&data, settings, &join);
         let alter = format!("topic alter {name} --replication-factor 2");
         until_blocking("the second broker gets a replica", || self.run(&alter).code == 0);
         let elect = || self.run(&format!("cluster elect {name}:0 --leader 2")).code == 0;
         until_blocking("the second replica is in sync", elect);
         assert_eq!(second.stop(), 0);
         let value = damage(&data, topic, State::Repaired);
-        let second = second.restart();
+        let second = start_set(&data, settings, &join);
         until_blocking("the second replica is repaired", || {
             // A read finds the damage sooner than the scrub.
             elect()
@@ -170,8 +206,13 @@ impl Site {
     }
 }
 
-fn start_broker(data: &Path, registry: &Registry) -> Broker {
-    Broker::start_set(data, &[&format!("schema_registry.url={}", registry.url())], &[])
+fn start_broker(data: &Path, settings: &[String], registry: &Registry) -> Broker {
+    start_set(data, settings, &format!("schema_registry.url={}", registry.url()))
+}
+
+fn start_set(data: &Path, settings: &[String], another: &str) -> Broker {
+    let settings: Vec<_> = settings.iter().map(String::as_str).chain([another]).collect();
+    Broker::start_set(data, &settings, &[])
 }
 
 fn record<'a>(topic: &'a Topic, entry: &'a Entry) -> Record<'a> {
