@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use thalweg_client::{ConsumeError, RecordFilter, StartAt};
+use thalweg_client::{ConsumeError, Record, RecordFilter, StartAt};
+use thalweg_harness::until_async;
+use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::kafka::ErrorCode;
 
 use super::setup::{OLD, Site, committed, files};
@@ -69,4 +71,44 @@ async fn locally_damaged_records_come_from_the_store() {
     assert_eq!(values(&read(&site.client, OLD, 3).await), sent);
     assert_eq!(site.list(OLD, -4).await.0, 0);
     assert!(site.metric("thalweg_store_cache_hits_total").await > 0.0);
+}
+
+/// The marker of a transaction is damaged before the upload, and the index of aborts is lost.
+#[tokio::test]
+async fn doubted_transaction_is_not_shown_as_committed() {
+    let mut site = Site::with_folder(1).await;
+    site.set("remote.log.copy.disable", "true").await;
+    let mut producer = within(site.client.producer().transactional("import")).await.unwrap();
+    let mut transaction = producer.begin().await.unwrap();
+    transaction.send(Record::to(OLD).value("doubted")).await.unwrap();
+    transaction.flush().await.unwrap();
+    transaction.abort().await.unwrap();
+    until_async("the marker", async || site.list(OLD, -1).await.0 == 2).await;
+    publish(&site.producer().await, OLD, 0, &["later".to_owned()]).await;
+    drop(producer);
+    site.restart(|site| {
+        let has_record =
+            |path: &Path| std::fs::read(path).unwrap().windows(7).any(|it| it == b"doubted");
+        let mut all = files(site.fixture.data());
+        let segment =
+            all.iter().find(|it| it.extension().is_some_and(|it| it == "log") && has_record(it));
+        let segment = segment.unwrap().clone();
+        let mut content = std::fs::read(&segment).unwrap();
+        let first = BatchHeader::decode(&content).unwrap().total_bytes();
+        content[first + HEADER_BYTES + 1] ^= 1;
+        std::fs::write(&segment, content).unwrap();
+        all.retain(|it| it.parent() == segment.parent());
+        all.retain(|it| it.extension().is_some_and(|it| it == "txnindex" || it == "snapshot"));
+        for path in all {
+            std::fs::remove_file(path).unwrap();
+        }
+    })
+    .await;
+    // The transaction is open again, until its coordinator or the search for orphans appends a marker.
+    let is_doubted = async || site.fetch(0).await.error_code == ErrorCode::CORRUPT_MESSAGE;
+    until_async("the second marker", is_doubted).await;
+    site.set("remote.log.copy.disable", "false").await;
+    site.evict(4).await;
+    assert_eq!(site.fetch(0).await.error_code, ErrorCode::CORRUPT_MESSAGE);
+    assert_eq!(committed(&site.fetch(2).await, 2).0, [2]);
 }

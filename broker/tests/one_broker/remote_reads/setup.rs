@@ -91,7 +91,7 @@ impl Site {
         self.set("local.retention.ms", "1").await;
         until_async("the records leave the disk", async || {
             let tiers = self.client.admin().describe_tiers(OLD).await.unwrap_or_default();
-            !tiers.is_empty() && tiers.iter().all(|it| it.local_start.get() == end)
+            !tiers.is_empty() && tiers.iter().all(|it| it.local_start.get() >= end)
         })
         .await;
         self.set("remote.log.copy.disable", "true").await;
@@ -159,6 +159,7 @@ fn configure(config: &mut BrokerConfig, folder: &TempDir, mock: Option<&S3Mock>)
     tiering.memory_bytes_max = ByteSize::mib((2 * CACHE_MIB).into());
     config.storage.retention_check_interval_ms = Millis::new(50);
     config.groups.offsets_partitions = 1;
+    config.transactions.orphan_check_interval_ms = Millis::new(500);
 }
 
 /// All files below a path, in the order of their names.
