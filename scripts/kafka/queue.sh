@@ -11,15 +11,11 @@
 # output of the brokers and the workers are left in target/queue-kills/.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-# shellcheck source=/dev/null # lint/exempt.txt lists them
-{
-    source scripts/kafka/dump-tool/kafka.sh
-    source scripts/kafka/librdkafka/build.sh
-    source benches/peers/kafka-broker.sh
-}
 source benches/peers/thalweg-broker.sh
+source scripts/kafka/kills.sh
 source scripts/kafka/queue/workers.sh
 
+name=queue
 kills=${KILLS:-10}
 read -r -a workers <<<"${WORKERS:-java librdkafka franz-go thalweg curl}"
 results=$PWD/target/queue-kills
@@ -27,19 +23,6 @@ thalweg=${THALWEG:-target/debug/thalweg}
 partitions=3 keys=60 backlog_max=600 attempts_max=5 deadline_seconds=120
 producer_pid=''
 declare -A pid_of
-
-fail() {
-    echo "queue: FAILED: $1; see $results" >&2
-    exit 1
-}
-
-refuse() {
-    echo "queue: did not run: $1" >&2
-    exit 2
-}
-
-# kill_now <process id>
-kill_now() { { kill -KILL "$1"; wait "$1"; } 2>/dev/null || true; }
 
 end() {
     local pid
@@ -117,12 +100,6 @@ await_progress() {
     done
 }
 
-# leader_of <topic> <partition>
-leader_of() {
-    "$thalweg" topic describe "$1" --output json |
-        python3 -c 'import json, sys; print(json.load(sys.stdin)["partitions"][int(sys.argv[1])]["leader"])' "$2"
-}
-
 # Every third round kills the queue's coordinator, and the other rounds kill the leader of a partition.
 kill_round() {
     local broker role worker=${workers[($1 - 1) % ${#workers[@]}]}
@@ -166,7 +143,7 @@ mkdir -p "$results"
 work=$(mktemp -d "$results/run-XXXXXX")
 trap end EXIT
 trap 'exit 130' INT TERM
-for worker in "${workers[@]}"; do build_worker "$worker"; done
+for worker in "${workers[@]}"; do build_client "$worker" "$sources"; done
 
 # With a single shard, its leader is the queue's coordinator. A quarantine would delay each broker that is killed again.
 thalweg_options=(--set groups.offsets_partitions=1 --set initial_balance=off --set quarantine_ms=100)
