@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once queue-kills
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-tiering bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once queue-kills tiering-kills
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -172,6 +172,9 @@ bench-starts: ## what a start, a kill, an idle broker or cluster and many partit
 bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; three minutes
 	@benches/moves.sh
 
+bench-tiering: ## what uploads, remote reads, a hanging store and a long history cost; five minutes; ROWS=reads selects rows
+	@benches/tiering.sh
+
 bench-partitions: ## synced writes to 1,000 partitions against 8: latency, peak rate and CPU; as root also on a slow disk; five minutes
 	@benches/partitions.sh
 
@@ -222,3 +225,6 @@ exactly-once: ## Streams, Connect, Flink and our example copy records through ki
 
 queue-kills: ## Java, librdkafka, franz-go, our worker and curl share an ordered queue through kills; needs Java, Maven and Go: make queue-kills KILLS=3
 	@KILLS=$(KILLS) scripts/kafka/queue.sh
+
+tiering-kills: ## four clients read ten times what three brokers' disks hold, after kills; needs Java, Maven, Go and SeaweedFS
+	@KILLS=$(KILLS) scripts/kafka/tiering.sh
