@@ -18,6 +18,9 @@ const ALL_CHANGES: u64 = 2 * ROUND;
 /// The number of histories in which every operation and every reason for a move is expected.
 const ALL_MOVES: u64 = 10 * ROUND;
 
+/// The number of histories with tiered topics in which every fault, every operation and the rarer events are expected.
+const ALL_TIERING: u64 = 1_000;
+
 /// The number of histories with a queue in which every kind of fault is expected, and the rarer events.
 const ALL_FAULTS: u64 = 5 * ROUND;
 /// The number of histories of their theme in which every kind of damage is expected.
@@ -76,7 +79,7 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
         return;
     }
     if setup.has_tiering {
-        return totals.assert_tiering(setup, count >= ALL_MOVES);
+        return totals.assert_tiering(setup, count >= ALL_TIERING);
     }
     totals.assert_round(setup);
     if setup.has_queue && !setup.has_transactions && count >= ALL_FAULTS {
