@@ -310,8 +310,9 @@ impl Shared {
             self.count(|metrics| metrics.queue_read_bytes.increment(entry.bytes()));
         }
         let mut state = self.state.locked();
+        let asked = state.misses.last_asked(positions.clone());
         let wakers = state.misses.resolve(positions.clone(), block.as_ref().err(), now);
-        state.ledger.fill(positions.end, block.ok(), !wakers.is_empty(), now);
+        state.ledger.fill(positions.end, block.ok(), asked, now);
         self.count(|metrics| metrics.cache_bytes.set(amount(state.ledger.bytes())));
         drop(state);
         wakers.into_iter().for_each(Waker::wake);

@@ -7,6 +7,9 @@
 //! | was read ahead, and is unread | a load for which a reader waits |
 //! | was read in part | the same, if the other blocks are not enough |
 //! | was loaded for a waiting reader, and is unread | no load, so that every load leads to progress |
+//!
+//! The 10 s of such a block count from its reader's last request. Otherwise the loads of a consumer that has left would hold up
+//! all other loads, for 10 s each time that they fill the cache.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -18,6 +21,9 @@ use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::object::{Block, BlockEntry};
 
 const UNREAD_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// The time in which a reader that still waits takes its block, however long ago it has asked.
+const WAKE_TIME: Duration = Duration::from_millis(200);
 
 /// A smaller block counts with this size, which bounds the number of blocks.
 const CHARGE_MIN: u64 = 64 << 10;
@@ -64,7 +70,8 @@ struct Slot {
     /// `None` during the load.
     block: Option<Arc<Block>>,
     stage: Stage,
-    touched: Monotonic,
+    /// The time from which it counts as finished.
+    expires: Monotonic,
     /// The bytes to keep ahead of this block; 0 until it was read to its end.
     window: u64,
 }
@@ -125,7 +132,7 @@ impl Ledger {
         let previous =
             self.slots.get(&end.at(self.slots.get(&end)?.first)).map_or(0, |it| it.window);
         let slot = self.slots.get_mut(&end)?;
-        slot.touched = now;
+        slot.expires = now.plus(UNREAD_TIME_MAX);
         slot.stage = if next < end.offset { Stage::Begun } else { Stage::Finished };
         if slot.stage == Stage::Begun || slot.window > 0 {
             return None;
@@ -167,11 +174,9 @@ impl Ledger {
         }
         self.bytes += charge;
         self.queue_bytes += if purpose == Purpose::Queue { charge } else { 0 };
-        let first = entry.offsets.start;
-        self.slots.insert(
-            end,
-            Slot { first, charge, purpose, block: None, stage, touched: now, window: 0 },
-        );
+        let (first, expires) = (entry.offsets.start, now.plus(UNREAD_TIME_MAX));
+        self.slots
+            .insert(end, Slot { first, charge, purpose, block: None, stage, expires, window: 0 });
         assert!(
             self.bytes <= self.bytes_max || self.slots.len() == 1,
             "the cache exceeds its limit"
@@ -179,18 +184,20 @@ impl Ledger {
         Claim::Granted
     }
 
-    /// Ends the load of the block that ends at `end`; without a block if the load has failed.
+    /// Ends the load of the block that ends at `end`; without a block if the load has failed. `asked` is the time of the last
+    /// request of the readers that wait for it.
     pub(super) fn fill(
         &mut self,
         end: Position,
         block: Option<Block>,
-        is_wanted: bool,
+        asked: Option<Monotonic>,
         now: Monotonic,
     ) {
         match (self.slots.get_mut(&end), block) {
             (Some(slot), Some(block)) => {
-                (slot.block, slot.touched) = (Some(Arc::new(block)), now);
-                slot.stage = if is_wanted { Stage::Wanted } else { slot.stage };
+                slot.block = Some(Arc::new(block));
+                slot.expires = asked.unwrap_or(now).plus(UNREAD_TIME_MAX).max(now.plus(WAKE_TIME));
+                slot.stage = if asked.is_some() { Stage::Wanted } else { slot.stage };
             }
             _ => self.remove(end),
         }
@@ -214,11 +221,10 @@ impl Ledger {
         }
         let is_free = |block: &Arc<Block>| Arc::strong_count(block) == 1 && !block.is_in_use();
         let ranked = self.slots.iter().filter_map(|(end, slot)| {
-            let is_stale = now.since(slot.touched) >= UNREAD_TIME_MAX;
-            let rank = if is_stale { Stage::Finished } else { slot.stage };
+            let rank = if slot.expires <= now { Stage::Finished } else { slot.stage };
             let counts = !among_queues || slot.purpose == Purpose::Queue;
             let may_go = counts && rank < stage && slot.block.as_ref().is_some_and(is_free);
-            may_go.then_some((rank, slot.touched, *end, slot.charge))
+            may_go.then_some((rank, slot.expires, *end, slot.charge))
         });
         let mut victims: Vec<_> = ranked.collect();
         if victims.iter().map(|(.., charge)| charge).sum::<u64>() < excess {

@@ -29,6 +29,8 @@ const RETRY_AWAITED: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 struct Wait {
     wakers: Vec<Waker>,
+    /// The time of the last request.
+    asked: Monotonic,
     /// The error of the load before, with the time from which it counts again.
     earlier: Option<(RemoteError, Monotonic)>,
 }
@@ -56,14 +58,16 @@ impl Misses {
         waker: &Waker,
         now: Monotonic,
     ) -> Option<Waker> {
-        let Wait { wakers, .. } = self.waiting.entry(position).or_insert_with(|| {
+        let Wait { wakers, asked, .. } = self.waiting.entry(position).or_insert_with(|| {
             let recent =
                 self.failed.remove(&position).filter(|(_, until)| now < until.plus(ERROR_KEPT));
             Wait {
                 wakers: Vec::new(),
+                asked: now,
                 earlier: recent.map(|(error, _)| (error, now.plus(RETRY_AWAITED))),
             }
         });
+        *asked = now;
         if !wakers.iter().any(|known| known.will_wake(waker)) {
             wakers.push(waker.clone());
         }
@@ -77,6 +81,11 @@ impl Misses {
         let (error, until) = self.failed.get_mut(&position).filter(|(_, until)| now < *until)?;
         *until = now.plus(ERROR_REPEATED).min(*until);
         Some(error.clone())
+    }
+
+    /// The time of the last request for these positions, if a reader waits for any of them.
+    pub(super) fn last_asked(&self, positions: Range<Position>) -> Option<Monotonic> {
+        self.waiting.range(positions).map(|(_, wait)| wait.asked).max()
     }
 
     /// Ends the waits for these positions, and returns their wakers.

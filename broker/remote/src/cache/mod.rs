@@ -1,4 +1,4 @@
-//! The cache of blocks, through which consumers, queues and searches read remote records.
+//! The cache of blocks, through which consumers and queues read remote records.
 //!
 //! `ledger.rs` decides which blocks get memory, `misses.rs` keeps the readers that wait, and `driver.rs` runs the loads.
 //!

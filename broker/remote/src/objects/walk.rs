@@ -20,9 +20,7 @@ impl Chain {
     pub fn of(partition: TopicPartition, head: &Head) -> Option<Self> {
         Some(Self { partition, log_start: head.log_start, last: head.last? })
     }
-}
 
-impl Chain {
     pub(crate) fn contains(&self, offset: Offset) -> bool {
         (self.log_start..self.last.name.end).contains(&offset)
     }

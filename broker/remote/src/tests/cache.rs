@@ -116,6 +116,17 @@ async fn memory_counts_until_the_response_is_sent() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn consumer_that_has_left_holds_up_others_only_once() {
+    let bench = Bench::new(2);
+    for from in (2..200).step_by(2) {
+        let read = bench.cache.read(&bench.request(from, Purpose::Consumer), Waker::noop());
+        assert!(read.unwrap().is_none());
+    }
+    sleep(Duration::from_secs(1)).await;
+    bench.read(0).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn queues_get_half_and_hold_up_no_consumer() {
     let bench = Bench::new(4);
     let held = (bench.read_for(0, Purpose::Queue).await, bench.read_for(20, Purpose::Queue).await);
