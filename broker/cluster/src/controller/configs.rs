@@ -76,17 +76,21 @@ pub(super) fn of_new_topic(
     };
     let values: Values<'_> = values.collect();
     let by_default = TopicConfig::resolve(&TopicOverrides::new(), &rules.topic_defaults);
-    if by_default.remote_storage_enable
-        && values.iter().all(|(key, _)| *key != REMOTE_STORAGE_ENABLE)
-    {
-        // The default applies only to topics that can be tiered.
-        let tiered =
-            [values.as_slice(), &[(REMOTE_STORAGE_ENABLE, Some(true.to_string()))]].concat();
-        if let Ok(configs) = owner.change(settings.clone(), tiered, rules) {
-            return Ok(configs);
+    let takes_default = values.iter().all(|(key, _)| *key != REMOTE_STORAGE_ENABLE);
+    if !by_default.remote_storage_enable || !takes_default || internal {
+        return owner.change(settings, values, rules);
+    }
+    // The default applies to each topic that can be tiered, even if that refuses the topic.
+    let compacts = |configs: &Configs| {
+        TopicConfig::resolve(&rules.topic_defaults, configs).cleanup_policy.compacts()
+    };
+    match owner.change(settings.clone(), values.clone(), rules) {
+        Ok(configs) if compacts(&configs) => Ok(configs),
+        _ => {
+            let tiering = [(REMOTE_STORAGE_ENABLE, Some(true.to_string()))];
+            owner.change(settings, [values.as_slice(), &tiering].concat(), rules)
         }
     }
-    owner.change(settings, values, rules)
 }
 
 /// Checks the settings that `topic` has after a request which gives it the replicas of `after`, and returns them as they

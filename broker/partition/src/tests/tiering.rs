@@ -2,9 +2,9 @@
 
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_storage::Head;
-use thalweg_storage::object::{ObjectName, ObjectRef};
+use thalweg_storage::object::ObjectRef;
 
 use super::node::Node;
 use super::pair;
@@ -12,21 +12,12 @@ use super::transactions::{ONE, write};
 use crate::Durability;
 use crate::state::alignment::{Alignment, ElectedLog, align};
 
-fn object(first: i64, end: i64, epoch: i32) -> ObjectRef {
-    let (first, end, epoch) = (Offset::new(first), Offset::new(end), LeaderEpoch::new(epoch));
-    ObjectRef {
-        name: ObjectName { first, end, epoch, random: 7 },
-        bytes: 1_000,
-        batch_bytes: 800,
-        trailer_bytes: 200,
-        largest_timestamp: TimestampMs::new(5),
-        last_append: TimestampMs::new(5),
-        last_epoch: epoch,
-    }
-}
-
 fn head(end: i64) -> Head {
-    Head { remote_end: Offset::new(end), last: Some(object(0, end, 1)), ..Head::at(Offset::ZERO) }
+    Head {
+        remote_end: Offset::new(end),
+        last: Some(ObjectRef::sample(0, end, 1)),
+        ..Head::at(Offset::ZERO)
+    }
 }
 
 fn sole_leader(records: i32) -> Node {

@@ -26,6 +26,21 @@ pub struct ObjectRef {
 impl ObjectRef {
     pub const ENCODED_BYTES: usize = 68;
 
+    /// An object for tests, with these offsets and this leader epoch.
+    #[cfg(feature = "testing")]
+    pub const fn sample(first: i64, end: i64, epoch: i32) -> Self {
+        let (first, end, epoch) = (Offset::new(first), Offset::new(end), LeaderEpoch::new(epoch));
+        Self {
+            name: ObjectName { first, end, epoch, random: 7 },
+            bytes: 1_000,
+            batch_bytes: 800,
+            trailer_bytes: 200,
+            largest_timestamp: TimestampMs::new(5),
+            last_append: TimestampMs::new(5),
+            last_epoch: epoch,
+        }
+    }
+
     /// Whether the object stands for records that no replica had any more.
     pub const fn is_lost(&self) -> bool {
         self.batch_bytes == 0

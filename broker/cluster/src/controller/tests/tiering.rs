@@ -1,5 +1,6 @@
 //! The heads of tiered partitions, catalogs, and attaching a store.
 
+use thalweg_base::config::TopicOverrides;
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
@@ -7,25 +8,12 @@ use thalweg_storage::Head;
 use thalweg_storage::object::{ObjectName, ObjectRef};
 
 use super::{Cluster, at, id, new_topic, registration, report, restored};
-use crate::controller::{NewTopic, recover, replicas};
+use crate::controller::{NewTopic, recover, removal, replicas};
 use crate::metadata::record::Record;
 use crate::{
     AttachOrder, Catalog, CatalogName, Configs, ControllerRequest, ControllerResponse, Extension,
     KnownCatalog, StartRaise,
 };
-
-fn object(first: i64, end: i64, epoch: i32) -> ObjectRef {
-    let (first, end, epoch) = (Offset::new(first), Offset::new(end), LeaderEpoch::new(epoch));
-    ObjectRef {
-        name: ObjectName { first, end, epoch, random: 7 },
-        bytes: 1_000,
-        batch_bytes: 800,
-        trailer_bytes: 200,
-        largest_timestamp: TimestampMs::new(5),
-        last_append: TimestampMs::new(5),
-        last_epoch: epoch,
-    }
-}
 
 fn tiered() -> Cluster {
     let mut cluster = Cluster::of(3);
@@ -90,14 +78,14 @@ impl Cluster {
 #[test]
 fn only_the_leader_continues_a_head_at_its_end() {
     let mut cluster = tiered();
-    assert!(cluster.extend_head(object(0, 10, 0)));
-    assert!(!cluster.extend_head(object(5, 20, 0)), "objects overlap");
-    assert!(!cluster.extend_head(object(11, 20, 0)), "objects leave a gap");
+    assert!(cluster.extend_head(ObjectRef::sample(0, 10, 0)));
+    assert!(!cluster.extend_head(ObjectRef::sample(5, 20, 0)), "objects overlap");
+    assert!(!cluster.extend_head(ObjectRef::sample(11, 20, 0)), "objects leave a gap");
     cluster.fence(cluster.partition(0).leader.get());
-    assert!(!cluster.extend_head(object(10, 20, 0)), "a former leader extends");
+    assert!(!cluster.extend_head(ObjectRef::sample(10, 20, 0)), "a former leader extends");
     assert!(!cluster.raise_start(0, 5), "a former leader deletes");
     let epoch = cluster.partition(0).leader_epoch.get();
-    assert!(cluster.extend_head(object(10, 20, epoch)) && cluster.raise_start(epoch, 5));
+    assert!(cluster.extend_head(ObjectRef::sample(10, 20, epoch)) && cluster.raise_start(epoch, 5));
     assert_eq!((cluster.head().log_start.get(), cluster.head().remote_end.get()), (5, 20));
     assert_eq!(restored(&cluster.image).tiering(), cluster.image.tiering());
 }
@@ -106,12 +94,12 @@ fn only_the_leader_continues_a_head_at_its_end() {
 fn saved_end_is_that_of_the_written_catalog() {
     let mut cluster = tiered();
     let (_, outdated) = cluster.take_catalog(1);
-    cluster.extend_head(object(0, 10, 0));
+    cluster.extend_head(ObjectRef::sample(0, 10, 0));
     assert!(!cluster.accepts_change(&outdated), "a catalog lacks an object");
     let first = cluster.begin_catalog(1);
-    cluster.extend_head(object(10, 20, 0));
+    cluster.extend_head(ObjectRef::sample(10, 20, 0));
     let second = cluster.begin_catalog(2);
-    cluster.extend_head(object(20, 30, 0));
+    cluster.extend_head(ObjectRef::sample(20, 30, 0));
     assert!(!cluster.confirm_catalog(&first), "an earlier catalog saves later objects");
     assert!(cluster.confirm_catalog(&second));
     assert_eq!(cluster.head().saved_end.get(), 20);
@@ -134,7 +122,7 @@ fn switching_off_drops_the_head_and_ends_the_epoch() {
 fn recovered_cluster_continues_the_catalog() {
     let mut cluster = tiered();
     let old = cluster.image.clone();
-    cluster.extend_head(object(0, 10, 0));
+    cluster.extend_head(ObjectRef::sample(0, 10, 0));
     let catalog = cluster.begin_catalog(1);
     let name = catalog.label().name;
     cluster.image = old;
@@ -155,6 +143,26 @@ fn recovered_cluster_continues_the_catalog() {
     (2..=3).for_each(|broker| cluster.unfence(broker, &[report(0, 5)]));
     assert!(cluster.image.tiering().claim().awaiting.is_empty());
     assert_ne!(cluster.partition(0).leader.get(), -1);
+}
+
+#[test]
+fn removal_of_lost_brokers_still_awaits_the_store() {
+    let mut cluster = tiered();
+    let catalog = cluster.begin_catalog(1);
+    cluster.apply_records(&recover(&cluster.image, id(2)).unwrap());
+    cluster.register(registration(2));
+    cluster.unfence(2, &[report(0, 5)]);
+    for lost in [1, 3] {
+        let removed = removal::remove_broker(&cluster.image, id(lost), true, &cluster.rules);
+        cluster.apply_records(&removed.unwrap().0);
+    }
+    cluster.unfence(2, &[report(0, 5)]);
+    assert_eq!(cluster.partition(0).leader.get(), -1, "a leader does not know the store");
+    let newest = Some((catalog.label().name, catalog.encode()));
+    let order = AttachOrder { newest, take_over: false, ignore_catalog: false };
+    cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
+    cluster.unfence(2, &[report(0, 5)]);
+    assert_eq!(cluster.partition(0).leader, id(2));
 }
 
 /// Takes over a store with this newest catalog, and returns the number of the next catalog there.
@@ -187,7 +195,7 @@ fn repeated_take_over_outnumbers_its_own_late_catalog() {
 #[test]
 fn catalog_notices_every_changed_byte() {
     let mut cluster = tiered();
-    cluster.extend_head(object(0, 10, 0));
+    cluster.extend_head(ObjectRef::sample(0, 10, 0));
     let catalog = cluster.begin_catalog(1);
     let (name, bytes) = (catalog.label().name, catalog.encode());
     assert_eq!(Catalog::decode(name, &bytes).unwrap().encode(), bytes);
@@ -239,7 +247,7 @@ fn defect_in_attaching() {
 #[test]
 fn catalog_of_metadata_version_5_is_read() {
     let mut cluster = tiered();
-    cluster.extend_head(object(0, 10, 0));
+    cluster.extend_head(ObjectRef::sample(0, 10, 0));
     cluster.raise_start(0, 3);
     let catalog = cluster.begin_catalog(1);
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/golden/catalog-5.bin");
@@ -272,5 +280,25 @@ fn contradicting_settings_of_a_tiered_topic_are_refused() {
             panic!("{response:?}")
         };
         assert_eq!(topics[0].is_ok(), is_valid, "{key}={value}");
+    }
+}
+
+#[test]
+fn default_of_tiering_is_not_dropped_without_a_store() {
+    let mut cluster = Cluster::of(3);
+    cluster.rules.topic_defaults =
+        TopicOverrides::from_entries([("remote.storage.enable", "true")]).unwrap();
+    for (has_store, policy, is_valid) in
+        [(false, "delete", false), (false, "compact", true), (true, "delete", true)]
+    {
+        cluster.rules.has_store = has_store;
+        let configs = [("cleanup.policy".to_owned(), policy.to_owned())].into();
+        let topics = vec![NewTopic { configs, ..new_topic("u", 1, 3) }];
+        let response =
+            cluster.submit(&ControllerRequest::CreateTopics { topics, validate_only: true });
+        let Ok(ControllerResponse::TopicsCreated { topics }) = response else {
+            panic!("{response:?}")
+        };
+        assert_eq!(topics[0].is_ok(), is_valid, "{policy}, store: {has_store}");
     }
 }
