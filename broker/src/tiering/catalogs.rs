@@ -19,7 +19,7 @@ use thalweg_remote::{Store, StoreError};
 use thalweg_storage::object::CATALOG_FOLDER;
 
 use crate::base::Monotonic;
-use crate::cluster::{Catalog, CatalogName, ControllerRequest, Image, KnownCatalog};
+use crate::cluster::{Catalog, CatalogName, ControllerRequest, Image, KnownCatalog, Ownership};
 
 /// The pause after a step that has had no effect.
 const RETRY: Duration = Duration::from_secs(1);
@@ -28,6 +28,21 @@ const RETRY: Duration = Duration::from_secs(1);
 pub async fn newest_catalog(store: &dyn Store) -> Result<Option<CatalogName>, StoreError> {
     let listing = store.list(CATALOG_FOLDER).await?;
     Ok(listing.objects.iter().filter_map(|listed| CatalogName::parse(&listed.name)).max())
+}
+
+/// The newest catalog in a store, and whether it is this cluster's. `image` returns the current metadata.
+pub(super) async fn find_ownership(
+    store: &dyn Store,
+    image: &(dyn Fn() -> Arc<Image> + Sync),
+) -> Result<(Option<CatalogName>, Ownership), StoreError> {
+    let before = image();
+    let newest = newest_catalog(store).await?;
+    // A catalog may be written during the listing, so either image may be the one that knows the listed name.
+    let ownership = match before.tiering().ownership(newest) {
+        Ownership::Foreign => image().tiering().ownership(newest),
+        ownership => ownership,
+    };
+    Ok((newest, ownership))
 }
 
 /// Work for the driver, which ends each step before it asks for the next step.

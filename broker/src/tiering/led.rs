@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_protocol::{DirectoryId, LeaderEpoch, TopicPartition};
 use thalweg_storage::Head;
 
 use crate::cluster::Image;
@@ -15,6 +15,12 @@ pub struct Led {
     pub epoch: LeaderEpoch,
     pub head: Option<Head>,
     pub settings: TierSettings,
+}
+
+impl Led {
+    pub(super) fn directory(&self) -> DirectoryId {
+        self.partition.dir().directory_id()
+    }
 }
 
 /// Leaves out a partition whose replica has not got the epoch or the settings of `image` yet.

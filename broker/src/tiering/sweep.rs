@@ -20,7 +20,7 @@ use thalweg_remote::{Chain, Listing, Objects};
 use thalweg_storage::Head;
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName, partition_folder};
 
-use super::catalogs::newest_catalog;
+use super::catalogs::find_ownership;
 use crate::cluster::{Catalog, CatalogName, Image, Ownership};
 
 /// The deletions after one check of the newest catalog.
@@ -161,11 +161,8 @@ impl Sweeper<'_> {
     }
 
     async fn check_ownership(&self) -> Result<(), String> {
-        let before = (self.image)();
-        let newest = newest_catalog(&**self.objects.store()).await.map_err(|it| it.to_string())?;
-        let is_owner = |image: &Arc<Image>| image.tiering().ownership(newest) == Ownership::Owner;
-        // A catalog may be written during the listing.
-        if [before, (self.image)()].iter().any(is_owner) {
+        let found = find_ownership(&**self.objects.store(), self.image).await;
+        if found.map_err(|it| it.to_string())?.1 == Ownership::Owner {
             return Ok(());
         }
         Err("the newest catalog in the store is not this cluster's".to_owned())

@@ -2,16 +2,20 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
-use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectName, ObjectRef};
+use thalweg_protocol::{
+    DirectoryId, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
+};
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef};
 use thalweg_storage::{Head, RetentionLimits};
 
 use super::catalogs::{CatalogStep, CatalogWriter};
+use super::driver::BacklogSizes;
 use super::led::Led;
 use super::log_starts::{LogStarts, RetentionFacts};
 use super::sweep::is_decided;
@@ -29,20 +33,7 @@ const NOW: Monotonic = Monotonic::ZERO;
 const AT: TopicPartition =
     TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(0));
 
-fn object(first: i64, end: i64, epoch: i32) -> ObjectRef {
-    let (first, end, epoch) = (Offset::new(first), Offset::new(end), LeaderEpoch::new(epoch));
-    ObjectRef {
-        name: ObjectName { first, end, epoch, random: 7 },
-        bytes: 1_000,
-        batch_bytes: 800,
-        trailer_bytes: 200,
-        largest_timestamp: TimestampMs::new(5),
-        last_append: TimestampMs::new(5),
-        last_epoch: epoch,
-    }
-}
-
-/// Returns a planner whose partitions each have ten records to upload in epoch 3.
+/// Returns a planner whose partitions each have ten records to upload in epoch 3. The first three share a log directory.
 fn planner(partitions: i32) -> Uploads {
     let mut uploads = Uploads::new(UploadOptions {
         delay: Duration::ZERO,
@@ -52,6 +43,7 @@ fn planner(partitions: i32) -> Uploads {
     });
     let facts = |index| UploadFacts {
         partition: partition(index),
+        directory: DirectoryId::from_bytes([u8::from(index > 2); 16]),
         epoch: LeaderEpoch::new(3),
         head: Head::at(Offset::ZERO),
         is_enabled: true,
@@ -77,7 +69,7 @@ fn object_is_stored_once_and_then_committed() {
     let steps = after_check(Ownership::Owner, &|_| ());
     let [UploadStep::Build(job, order)] = &steps[..] else { panic!("{steps:?}") };
     assert_eq!(order.name, (LeaderEpoch::new(3), 7), "the name may exist");
-    let (object, bytes) = (object(0, 10, 3), Bytes::from_static(b"records"));
+    let (object, bytes) = (ObjectRef::sample(0, 10, 3), Bytes::from_static(b"records"));
     let list = ObjectList::default().with(object);
     let built = BuiltObject { partition: AT, object, bytes, list, has_doubts: false };
     let steps = after_check(Ownership::Owner, &|it| it.built(*job, Ok(built.clone()), NOW));
@@ -98,7 +90,8 @@ fn partitions_take_turns_between_two_observations() {
     while let Some(step) = steps.pop_front() {
         match step {
             UploadStep::Build(job, order) => {
-                let (partition, object, bytes) = (job.partition, object(0, 10, 3), Bytes::new());
+                let (partition, object, bytes) =
+                    (job.partition, ObjectRef::sample(0, 10, 3), Bytes::new());
                 let list = order.earlier.with(object);
                 built.push(partition);
                 let object = BuiltObject { partition, object, bytes, list, has_doubts: false };
@@ -127,6 +120,39 @@ fn trimmed_leader() -> Arc<Partition> {
     replica.delete_below(Some(Offset::new(2))).unwrap();
     replica.set_head(Some(Head::at(Offset::ZERO)));
     replica
+}
+
+#[test]
+fn hanging_builds_hold_up_only_their_directory() {
+    let mut uploads = planner(4);
+    uploads.checked(Some(Ownership::Owner), NOW);
+    let mut builds = |seconds| -> Vec<_> {
+        let steps = uploads.next(NOW.plus(Duration::from_secs(seconds)), &mut || 7).into_iter();
+        let built = |step| if let UploadStep::Build(job, _) = step { Some(job) } else { None };
+        steps.filter_map(built).map(|job| job.partition).collect()
+    };
+    assert_eq!(builds(0), [partition(0), partition(1)]);
+    assert_eq!(builds(29), []);
+    assert_eq!(builds(30), [partition(3)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn backlog_is_measured_only_after_a_change() {
+    static MEASUREMENTS: AtomicUsize = AtomicUsize::new(0);
+    let mut sizes = BacklogSizes::new(|led| {
+        MEASUREMENTS.fetch_add(1, Ordering::Relaxed);
+        UploadFacts::of(led)
+    });
+    let retention = RetentionLimits { ms: None, bytes: None };
+    let (partition, settings) = (trimmed_leader(), TierSettings { retention, uploads: true });
+    let mut led = Led { partition, epoch: LeaderEpoch::FIRST, head: None, settings };
+    // The paused clock does not advance while a blocking thread works.
+    for (remote_end, measurements) in [(2, 1), (2, 1), (3, 2)] {
+        led.head = Some(Head::at(Offset::new(remote_end)));
+        let facts = sizes.facts(vec![led.clone()]).await;
+        assert_eq!(facts[0].backlog_bytes > 0, remote_end < 3);
+        assert_eq!(MEASUREMENTS.load(Ordering::Relaxed), measurements);
+    }
 }
 
 #[test]
@@ -175,8 +201,9 @@ fn attachment_withdraws_the_catalog_from_the_sweep() {
 #[test]
 fn sweep_spares_objects_that_may_be_committed_later() {
     let head = Head { remote_end: Offset::new(10), ..Head::at(Offset::ZERO) };
-    let decided =
-        |first, epoch| is_decided(&object(first, 20, epoch).name, LeaderEpoch::new(3), &head);
+    let decided = |first, epoch| {
+        is_decided(&ObjectRef::sample(first, 20, epoch).name, LeaderEpoch::new(3), &head)
+    };
     assert!(decided(10, 2) && decided(9, 3));
     assert!(!decided(10, 3), "its commit may be under way");
     assert!(!decided(0, 4), "the catalog does not know its leader");

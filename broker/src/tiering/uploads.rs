@@ -18,7 +18,7 @@ use std::ops::Bound;
 use std::time::Duration;
 
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::TopicPartition;
+use thalweg_protocol::{DirectoryId, TopicPartition};
 use thalweg_remote::Chain;
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList};
 
@@ -31,6 +31,10 @@ use crate::config::BrokerConfig;
 
 /// Each build takes a core.
 const BUILDS_MAX: usize = 2;
+
+/// A build that takes longer hangs. Its log directory gets no further build, and its turn and its share of the memory go to the
+/// other directories.
+const BUILD_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Leaves the other half of the store's requests to readers.
 const JOBS_MAX: usize = 32;
@@ -92,7 +96,15 @@ pub enum UploadStep {
 #[derive(Clone, Copy, Debug)]
 struct Running {
     bytes: usize,
-    is_build: bool,
+    /// The log directory and the start of a build.
+    build: Option<(DirectoryId, Monotonic)>,
+}
+
+impl Running {
+    fn hangs_in(&self, now: Monotonic) -> Option<DirectoryId> {
+        let (directory, began) = self.build?;
+        (now.since(began) >= BUILD_TIME_MAX).then_some(directory)
+    }
 }
 
 #[derive(Debug)]
@@ -169,8 +181,8 @@ impl Uploads {
         let partition = self.partitions.get_mut(&at)?;
         self.last_job += 1;
         let job = Job { partition: at, number: self.last_job };
-        let is_build = matches!(wish, Wish::Build { .. });
-        self.running.insert(job, Running { bytes: wish.bytes(), is_build });
+        let build = matches!(wish, Wish::Build { .. }).then_some((partition.directory(), now));
+        self.running.insert(job, Running { bytes: wish.bytes(), build });
         self.changed.insert(at);
         Some(partition.start(wish, job, self.options.limits, random))
     }
@@ -193,20 +205,24 @@ impl Uploads {
 
     /// Lets the partitions take turns, beginning after the partition that has got the last build.
     fn next_build(&mut self, now: Monotonic) -> Option<(TopicPartition, Wish)> {
-        if self.running.values().filter(|it| it.is_build).count() >= BUILDS_MAX {
+        let hanging: Vec<_> = self.running.values().filter_map(|it| it.hangs_in(now)).collect();
+        let advancing = || self.running.values().filter(|it| it.hangs_in(now).is_none());
+        if advancing().filter(|it| it.build.is_some()).count() >= BUILDS_MAX {
             return None;
         }
         let after = self.turn.map_or(Bound::Unbounded, Bound::Excluded);
         loop {
             let later = self.due.range((after, Bound::Unbounded)).next();
             let at = *later.or_else(|| self.due.first())?;
-            let Some(wish @ Wish::Build { .. }) = self.wish(at, now) else {
+            let hangs =
+                self.partitions.get(&at).is_some_and(|it| hanging.contains(&it.directory()));
+            let (Some(wish @ Wish::Build { .. }), false) = (self.wish(at, now), hangs) else {
                 self.due.remove(&at);
                 continue;
             };
             let waiting: usize =
                 self.partitions.values().map(PartitionUploads::waiting_bytes).sum();
-            let used = waiting + self.running.values().map(|it| it.bytes).sum::<usize>();
+            let used = waiting + advancing().map(|it| it.bytes).sum::<usize>();
             if used > 0 && used + wish.bytes() > self.options.memory_bytes_max {
                 // Small objects of later partitions must not overtake a large object forever.
                 return None;

@@ -1,10 +1,14 @@
 //! The tasks that execute the steps of the planners. They sleep until the cluster has its first tiered topic.
 
+mod backlog_sizes;
 mod controller;
+mod directory_reads;
 mod options;
 mod retention;
 mod uploader;
 
+#[cfg(test)]
+pub(super) use backlog_sizes::BacklogSizes;
 pub(crate) use controller::{sweep_store, write_catalogs};
 pub(crate) use options::TieringOptions;
 pub(crate) use retention::retain;

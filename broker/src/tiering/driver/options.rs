@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_remote::Objects;
+use tokio::sync::watch;
 use tokio::time::{Interval, MissedTickBehavior};
 
 use crate::base::Clock;
@@ -43,13 +44,17 @@ impl TieringOptions {
         let mut timer =
             tokio::time::interval(self.config.tiering.interval_ms.duration().min(TICK_MAX));
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Ticks { metadata: self.metadata.clone(), timer, is_idle: true }
+        let (metadata, mut images) = (self.metadata.clone(), self.metadata.subscribe());
+        images.mark_changed();
+        Ticks { metadata, images, timer, is_idle: true }
     }
 }
 
-/// A timer that stands still while the cluster does not use a store.
+/// A timer that stands still while the cluster does not use a store. Finding that out visits all topics, so it looks at one
+/// new image for each tick at most.
 pub(super) struct Ticks {
     metadata: MetadataHandle,
+    images: watch::Receiver<Arc<Image>>,
     timer: Interval,
     is_idle: bool,
 }
@@ -57,13 +62,21 @@ pub(super) struct Ticks {
 impl Ticks {
     /// Waits for the next tick, and returns the image of that moment. May be cancelled.
     pub(super) async fn next(&mut self) -> Arc<Image> {
-        if self.is_idle {
-            let mut images = self.metadata.subscribe();
-            drop(images.wait_for(|image| image.uses_store()).await);
+        while self.is_idle {
+            drop(self.images.changed().await);
+            // The change must outlast a cancellation.
+            self.images.mark_changed();
+            self.timer.tick().await;
+            let image = Arc::clone(&self.images.borrow_and_update());
+            if image.uses_store() {
+                self.is_idle = false;
+                self.timer.reset_immediately();
+            }
         }
         self.timer.tick().await;
         let image = self.metadata.image();
         self.is_idle = !image.uses_store();
+        self.images.mark_changed();
         image
     }
 }

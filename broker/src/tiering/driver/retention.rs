@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use thalweg_foundation::MutexExt;
 use thalweg_remote::{Chain, Objects, Oldest};
 
+use super::directory_reads::DirectoryReads;
 use super::options::TieringOptions;
-use crate::base::{FutureSet, Monotonic, run_blocking};
+use crate::base::{FutureSet, Monotonic};
 use crate::cluster::ControllerRequest;
 use crate::metrics::amount;
 use crate::tiering::led::{Led, led_partitions};
@@ -23,6 +24,7 @@ pub(crate) async fn retain(options: TieringOptions) {
     let (mut starts, mut next_round) = (LogStarts::default(), Monotonic::ZERO);
     // Only the newest chain of each partition.
     let mut unread = BTreeMap::new();
+    let mut logs = DirectoryReads::new();
     loop {
         while reading.len() < READS_MAX
             && let Some((_, chain)) = unread.pop_first()
@@ -39,17 +41,18 @@ pub(crate) async fn retain(options: TieringOptions) {
         let mut led = led_partitions(&options.table, &image);
         starts.observe(&led);
         show_sizes(&options, &starts, &led);
+        let limits: BTreeMap<_, _> =
+            led.iter().map(|led| (led.partition.at(), led.settings.retention)).collect();
         let now = options.clock.now();
         if now < next_round {
             led.retain(|led| starts.is_urgent(led));
         } else {
             next_round = now.plus(interval);
         }
-        if led.is_empty() {
-            continue;
-        }
-        let facts: Vec<_> =
-            run_blocking(move || led.iter().map(RetentionFacts::of).collect()).await;
+        let led = led.into_iter().map(|led| (led.directory(), led)).collect();
+        let mut facts = logs.read(led, RetentionFacts::of).await;
+        // The facts of a slow directory may be older than a change of the retention.
+        facts.retain(|facts| limits.get(&facts.partition) == Some(&facts.limits));
         let round = starts.round(&facts, options.clock.wall());
         unread.extend(round.reads.into_iter().map(|chain| (chain.partition, chain)));
         if !round.raises.is_empty() {

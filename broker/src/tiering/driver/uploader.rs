@@ -7,11 +7,12 @@ use thalweg_foundation::MutexExt;
 use thalweg_remote::Objects;
 use thalweg_storage::object::{BuiltObject, ObjectList};
 
+use super::backlog_sizes::BacklogSizes;
 use super::options::TieringOptions;
 use crate::base::{FutureSet, run_blocking};
 use crate::cluster::{ControllerRequest, Image, Ownership, StoreProblem};
 use crate::metrics::amount;
-use crate::tiering::catalogs::newest_catalog;
+use crate::tiering::catalogs::find_ownership;
 use crate::tiering::led::led_partitions;
 use crate::tiering::report::StoreState;
 use crate::tiering::uploads::{Job, UploadFacts, UploadOptions, UploadStep, Uploads};
@@ -32,10 +33,11 @@ enum Done {
 pub(crate) async fn upload(options: TieringOptions) {
     let mut uploads = Uploads::new(UploadOptions::of(&options.config));
     let (mut ticks, mut running) = (options.ticks(), FutureSet::<Done>::default());
+    let mut sizes = BacklogSizes::new(UploadFacts::of);
     options.metrics.upload_delay.set(options.config.tiering.upload_delay_ms.duration());
     loop {
         tokio::select! {
-            image = ticks.next() => observe(&options, image, &mut uploads).await,
+            image = ticks.next() => observe(&options, image, &mut sizes, &mut uploads).await,
             Some(done) = running.next() => {
                 let now = options.clock.now();
                 match done {
@@ -53,13 +55,18 @@ pub(crate) async fn upload(options: TieringOptions) {
     }
 }
 
-async fn observe(options: &TieringOptions, image: Arc<Image>, uploads: &mut Uploads) {
+async fn observe(
+    options: &TieringOptions,
+    image: Arc<Image>,
+    sizes: &mut BacklogSizes,
+    uploads: &mut Uploads,
+) {
     let (metrics, claim) = (&options.metrics, image.tiering().claim());
     metrics.awaiting_topics.set(amount(claim.awaiting.len() as u64));
     let age_ms = claim.written.map_or(0, |catalog| options.clock.wall().since(catalog.time));
     metrics.catalog_age.set(amount(u64::try_from(age_ms / 1_000).unwrap_or(0)));
     let led = led_partitions(&options.table, &image);
-    let facts = run_blocking(move || led.iter().filter_map(UploadFacts::of).collect()).await;
+    let facts = sizes.facts(led).await;
     let now = options.clock.now();
     uploads.observe(facts, now);
     let backlogs = uploads.backlogs(now);
@@ -116,20 +123,15 @@ async fn check(options: &TieringOptions) -> Option<Ownership> {
         publish(options, StoreState::Unusable(StoreProblem::NotConfigured), None).await;
         return None;
     };
-    let before = options.metadata.image();
-    let newest = match newest_catalog(&**objects.store()).await {
-        Ok(newest) => newest,
+    let image = || options.metadata.image();
+    let (newest, ownership) = match find_ownership(&**objects.store(), &image).await {
+        Ok(found) => found,
         Err(error) => {
             let failing = StoreState::Unusable(StoreProblem::Failing);
             publish(options, failing, Some(error.to_string())).await;
             return None;
         }
     };
-    // A catalog may be written during the listing, so either image may be the one that knows the listed name.
-    let mut ownership = before.tiering().ownership(newest);
-    if ownership == Ownership::Foreign {
-        ownership = options.metadata.image().tiering().ownership(newest);
-    }
     options.report.locked().newest_catalog = newest;
     let state = match ownership {
         Ownership::Owner => StoreState::Ready,

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRequest};
 use thalweg_storage::{Head, ReadError};
 
@@ -13,6 +13,7 @@ use crate::tiering::led::{Led, leads_exactly};
 #[derive(Clone, Copy, Debug)]
 pub struct UploadFacts {
     pub partition: TopicPartition,
+    pub directory: DirectoryId,
     pub epoch: LeaderEpoch,
     pub head: Head,
     /// False if the topic has stopped its uploads.
@@ -29,20 +30,26 @@ pub struct UploadFacts {
 impl UploadFacts {
     /// `None` until the partition has a head.
     pub fn of(led: &Led) -> Option<Self> {
-        let (head, reader) = (led.head?, led.partition.reader());
-        let uploadable_end = led.partition.uploadable_end();
-        let backlog_bytes = reader.bytes_from(head.remote_end);
-        let later_bytes = reader.bytes_from(uploadable_end);
+        let (facts, reader) = (Self::without_sizes(led)?, led.partition.reader());
+        let backlog_bytes = reader.bytes_from(facts.head.remote_end);
+        let uploadable_bytes =
+            backlog_bytes.saturating_sub(reader.bytes_from(facts.uploadable_end));
+        Some(Self { uploadable_bytes, backlog_bytes, ..facts })
+    }
+
+    /// Like [`of`](Self::of), but never uses the disk. Both sizes are 0.
+    pub(crate) fn without_sizes(led: &Led) -> Option<Self> {
         Some(Self {
             partition: led.partition.at(),
+            directory: led.directory(),
             epoch: led.epoch,
-            head,
+            head: led.head?,
             is_enabled: led.settings.uploads,
-            local_start: reader.local_start(),
-            uploadable_end,
+            uploadable_end: led.partition.uploadable_end(),
+            local_start: led.partition.reader().local_start(),
             high_watermark: led.partition.high_watermark(),
-            uploadable_bytes: backlog_bytes.saturating_sub(later_bytes),
-            backlog_bytes,
+            uploadable_bytes: 0,
+            backlog_bytes: 0,
         })
     }
 }

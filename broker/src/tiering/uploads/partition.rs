@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset};
 use thalweg_remote::Chain;
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef};
 
@@ -93,6 +93,10 @@ impl PartitionUploads {
 
     pub(super) const fn epoch(&self) -> LeaderEpoch {
         self.facts.epoch
+    }
+
+    pub(super) const fn directory(&self) -> DirectoryId {
+        self.facts.directory
     }
 
     pub(super) fn observe(&mut self, facts: UploadFacts, now: Monotonic) {
