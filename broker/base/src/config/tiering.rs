@@ -35,7 +35,8 @@ settings! {
         /// How often uploads are committed, and how often the controller writes a catalog if anything has changed.
         interval_ms: Millis = Millis::seconds(30), Allowed::Time(Millis::new(10), Millis::hours(1));
         /// The time between the sweeps that delete needless objects, and the least age of the catalog from which a sweep works.
-        sweep_delay_ms: Millis = Millis::hours(1), Allowed::Time(Millis::new(10), Millis::hours(24 * 365));
+        /// Old catalogs pile up in this time, and each check of the store lists them all.
+        sweep_delay_ms: Millis = Millis::hours(1), Allowed::Time(Millis::new(10), Millis::hours(24));
         /// Memory for the store: half for uploads, and half for the cache of reads. Not set: under a memory limit of less
         /// than 2 GiB for the broker's container or service, a sixteenth of that limit.
         memory_bytes_max: ByteSize = ByteSize::mib(256), Allowed::Size(ByteSize::mib(1), ByteSize::gib(1024));
