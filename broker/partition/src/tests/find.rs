@@ -17,7 +17,7 @@ fn find(node: &Node, goes_on: &dyn Fn() -> bool) -> Result<Vec<i64>, ErrorCode> 
         hits_max: usize::MAX,
         read_bytes_max: u64::MAX,
     };
-    let result = node.partition.search(&search, goes_on).map_err(|error| error.code())?;
+    let result = node.partition.search(&search, &[], goes_on).map_err(|error| error.code())?;
     Ok(result.hits.iter().map(|hit| hit.offset.get()).collect())
 }
 

@@ -116,13 +116,13 @@ fn later_uploads_count_without_another_read() {
 #[test]
 fn list_is_read_again_for_a_new_start_or_epoch() {
     let old = facts(None, None);
-    let raised = Some(old.head.unwrap().raised(Offset::new(10)));
-    let new_start = RetentionFacts { head: raised, ..old.clone() };
+    let raised = old.head.unwrap().raised(Offset::new(10));
+    let new_start = RetentionFacts { head: Some(raised), ..old.clone() };
     for new in [&new_start, &RetentionFacts { epoch: old.epoch.next(), ..old.clone() }] {
         assert_eq!(round(&mut with_all_objects(&old), new, 0), (None, 1));
     }
     let starts = with_list(&new_start, Some([10, 20].map(object).into()));
-    assert_eq!(starts.remote_bytes(AT, old.epoch, &raised.unwrap()), Some(200));
+    assert_eq!(starts.remote_bytes(AT, old.epoch, &raised), Some(200));
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn lookup_answers(node: &Node) -> Vec<Answer> {
             hits_max: usize::MAX,
             read_bytes_max: u64::MAX,
         };
-        let hits = partition.search(&search, &|| true).map(|result| result.hits);
+        let hits = partition.search(&search, &[], &|| true).map(|result| result.hits);
         all.push(Answer::new(
             key,
             hits.map(|hits| hits.iter().map(|it| it.offset.get()).collect()),
