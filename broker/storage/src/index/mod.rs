@@ -18,8 +18,8 @@ mod time;
 
 pub use aborted::AbortedFile;
 pub(crate) use file::{IndexFile, search, search_nonblocking};
-pub use keys::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
 pub(crate) use keys::{BucketSlot, RUN_HEADER_BYTES, SLOT_BYTES};
+pub use keys::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
 pub(crate) use offset::OffsetEntry;
 pub use sparse::dropped_entries;
 pub(crate) use sparse::{IndexSearch, Sparse};
