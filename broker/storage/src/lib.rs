@@ -81,7 +81,8 @@ pub use read::{
 };
 pub use recovery::{CheckpointedState, RecoveryReport};
 pub use search::{
-    KeyIndexOptions, KeyIndexStep, RemotePiece, RunVerdict, SearchRequest, SearchResult, verify_key_run,
+    KeyIndexOptions, KeyIndexStep, RemotePiece, RunVerdict, SearchRequest, SearchResult,
+    verify_key_run,
 };
 pub use segment::{BadRange, RecentBudget};
 pub use state::{

@@ -35,7 +35,7 @@ fn loading_shard_never_reports_no_offset_unless_defective() {
             let metrics = Metrics::new(&config);
             let here = tokio::runtime::Handle::current();
             let coordinator = Coordinator::start(CoordinatorOptions {
-            cache: None,
+                cache: None,
                 table: Arc::new(Table::new(broker, Vec::new())),
                 config,
                 metadata,

@@ -26,7 +26,10 @@ const LAYERS: &[(&str, Layers)] = &[
     ("broker/base/src/", &["config", "metrics transport"]),
     ("broker/remote/src/", &["store", "backend objects", "cache"]),
     ("broker/partition/src/", &["state disk", "driver", "background"]),
-    ("broker/src/", &["remote_reads", "replication coordinator tiering", "api", "frontend", "server"]),
+    (
+        "broker/src/",
+        &["remote_reads", "replication coordinator tiering", "api", "frontend", "server"],
+    ),
 ];
 
 /// Finds uses of the same or a higher layer.
