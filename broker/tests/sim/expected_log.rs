@@ -108,6 +108,7 @@ impl ExpectedLog {
         let mut replaced: Vec<Loss> = replaced.collect();
         replaced.sort_by_key(|loss| Reverse(loss.start));
         self.losses.extend(replaced);
+        self.lose_to_uncommitted_tail(epoch, &records[..epoch_start]);
         let start = self.last_loss().unwrap();
         ensure(start >= self.synced_end, || {
             format!("epoch {epoch} loses the synced records from {start} to {}", self.synced_end)
@@ -120,6 +121,19 @@ impl ExpectedLog {
         self.acknowledged = self.acknowledged.min(start);
         self.deleted = self.deleted.min(start);
         Ok(())
+    }
+
+    /// The leader of `epoch` may have a tail that was never committed. The records that were committed in its place are lost.
+    fn lose_to_uncommitted_tail(&mut self, epoch: LeaderEpoch, records: &[Option<Record>]) {
+        let differs = |(ours, known): (&Option<Record>, &Record)| {
+            !known.is_unknown() && ours.is_some_and(|ours| ours.epoch != known.epoch)
+        };
+        let start = records.iter().zip(&self.committed).position(differs);
+        let Some(start) = start.filter(|start| Some(*start) < self.last_loss()) else { return };
+        let tail: Vec<_> = records[start..].iter().flatten().map(|record| record.epoch).collect();
+        let (earlier, later) =
+            (LeaderEpoch::UNCHECKED..tail[0], tail[tail.len() - 1].next()..epoch);
+        self.losses.extend([earlier, later].map(|epochs| Loss { epochs, start }));
     }
 
     /// Finds the sequences again, among the records from the highest such offset on.
@@ -205,6 +219,25 @@ mod tests {
         assert!(!expected.is_lost(1, &returned[1].unwrap()));
         assert!(expected.is_lost(1, &replaced[1].unwrap()));
         assert_eq!(expected.committed.len(), 1);
+    }
+
+    #[test]
+    fn uncommitted_tail_replaces_committed_records() {
+        let (mut expected, committed, elected) =
+            (ExpectedLog::default(), log(&[1, 1, 3]), log(&[1, 2, 2]));
+        expected.commit(&committed).unwrap();
+        expected.start_uncleanly(LeaderEpoch::new(4), &elected).unwrap();
+        assert_eq!((expected.committed.len(), expected.last_unclean().get()), (1, 4));
+        assert_eq!(expected.lost_start(&committed, None), 1);
+        assert_eq!(expected.lost_start(&elected, Some(LeaderEpoch::new(4))), usize::MAX);
+    }
+
+    #[test]
+    fn uncommitted_tail_must_not_replace_synced_records() {
+        let mut expected = ExpectedLog::default();
+        expected.commit(&log(&[1, 3])).unwrap();
+        expected.note_durability(true, true);
+        assert!(expected.start_uncleanly(LeaderEpoch::new(4), &log(&[1, 2])).is_err());
     }
 
     #[test]
