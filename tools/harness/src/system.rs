@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Whether a bound socket that does not listen refuses connections, and lets another socket listen on its port. On macOS it does
 /// neither.
@@ -32,17 +34,52 @@ fn find_with_lsof(port: u16, to: u16, candidates: &[u32]) -> Option<u32> {
 }
 
 fn find_in_proc(port: u16, to: u16, candidates: &[u32]) -> Option<u32> {
-    let link = socket_link(port, to, || fs::read_to_string("/proc/net/tcp").ok())?;
+    let link =
+        socket_link(port, to, || CONNECTIONS.read(|| fs::read_to_string("/proc/net/tcp").ok()))?;
     candidates.iter().copied().find(|pid| holds(*pid, &link))
+}
+
+static CONNECTIONS: SharedTable = SharedTable::new();
+
+/// Lets concurrent lookups share one read of the kernel's table, which takes up to 100 ms.
+///
+/// A fault starts a lookup for every connection. With a read for each lookup, the connections between healthy brokers time out on
+/// a busy machine, and their replacements start further lookups.
+struct SharedTable {
+    /// The number of reads that have begun.
+    reads: AtomicU64,
+    /// The number and the result of the last read.
+    last: Mutex<(u64, Option<Arc<str>>)>,
+}
+
+impl SharedTable {
+    const fn new() -> Self {
+        Self { reads: AtomicU64::new(0), last: Mutex::new((0, None)) }
+    }
+
+    /// The result of a read that has begun after this call.
+    fn read(&self, read: impl FnOnce() -> Option<String>) -> Option<Arc<str>> {
+        let earlier = self.reads.load(Ordering::SeqCst);
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.0 <= earlier {
+            let number = self.reads.fetch_add(1, Ordering::SeqCst) + 1;
+            *last = (number, read().map(Arc::from));
+        }
+        last.1.clone()
+    }
 }
 
 /// The name of the connection's socket among the descriptors of its process.
 ///
 /// The kernel hands out its table in pages, and can skip a line if other sockets close meanwhile.
 /// An isolated broker would then pass for a client, so a missing line is looked for again.
-fn socket_link(port: u16, to: u16, read_table: impl FnMut() -> Option<String>) -> Option<String> {
+fn socket_link<T: AsRef<str>>(
+    port: u16,
+    to: u16,
+    read_table: impl FnMut() -> Option<T>,
+) -> Option<String> {
     std::iter::from_fn(read_table).take(3).find_map(|table| {
-        let inode = table.lines().skip(1).find_map(|line| inode(line, port, to))?;
+        let inode = table.as_ref().lines().skip(1).find_map(|line| inode(line, port, to))?;
         Some(format!("socket:[{inode}]"))
     })
 }
@@ -78,6 +115,14 @@ mod tests {
         assert_eq!(find(port, to, &[1, own]), Some(own));
         assert_eq!(find(port, to, &[]), None);
         assert_eq!(find(port, port, &[own]), None);
+    }
+
+    #[test]
+    fn lookup_never_gets_an_earlier_table() {
+        let table = SharedTable::new();
+        for text in ["first", "second"] {
+            assert_eq!(table.read(|| Some(text.to_owned())).as_deref(), Some(text));
+        }
     }
 
     #[test]
