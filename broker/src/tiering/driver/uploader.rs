@@ -146,7 +146,7 @@ async fn check(options: &TieringOptions) -> Option<Ownership> {
     Some(ownership)
 }
 
-/// Repeats this broker's last report, which changes nothing.
+/// Tests the contact with the controller by repeating this broker's last report, which changes nothing.
 async fn reaches_controller(options: &TieringOptions) -> bool {
     let broker = options.table.me();
     let problem = options.metadata.image().tiering().problems().get(&broker).copied();
@@ -154,8 +154,8 @@ async fn reaches_controller(options: &TieringOptions) -> bool {
     Box::pin(options.metadata.submit(request, CONTACT_TIMEOUT)).await.is_ok()
 }
 
-/// Shows the result of a check. Only a result that two checks in a row have found raises an alarm: a single one may be due to
-/// an image that is behind.
+/// Shows the result of a check. A problem raises an alarm only after two checks in a row have found it, because a single
+/// check may have used an outdated image.
 async fn publish(options: &TieringOptions, state: StoreState, error: Option<String>) {
     let former = {
         let mut report = options.report.locked();

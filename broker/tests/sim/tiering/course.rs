@@ -32,7 +32,7 @@ pub const PASSING_TOPIC: &str = "passing";
 /// Room for a few trailers.
 const TRAILER_BYTES_MAX: usize = 8 * 1024;
 
-/// The time between two looks at the whole store at the end of a history.
+/// The interval between two checks of the whole store at the end of a history.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 
 pub struct TieringCourse {
@@ -40,11 +40,11 @@ pub struct TieringCourse {
     pub(super) checks: Checks,
     /// The partition of [`PASSING_TOPIC`] while it exists.
     passing: Option<TopicPartition>,
-    /// The machines that lack the right store.
+    /// The machines that have a wrong store, or no store.
     misconfigured: BTreeSet<usize>,
-    /// The time at which a controller that no broker hears may be lost.
+    /// The controller's outgoing messages are blocked until this time. The fault that loses the controller waits for it.
     pub(super) muted_until: Option<Duration>,
-    /// The faults have ended, and with them the operations.
+    /// Whether the phase of faults is over. No operation begins after that phase.
     pub(super) has_ended: bool,
 }
 

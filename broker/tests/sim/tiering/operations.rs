@@ -187,8 +187,8 @@ impl World {
         }
     }
 
-    /// Keeps the last entries of the controller from all other brokers, so that the store may get a catalog that no copy of the
-    /// metadata knows. Returns whether the loss of the controller has to wait for that.
+    /// Blocks the controller's outgoing messages, so that it can store a catalog that the other brokers' metadata lacks.
+    /// Returns whether the fault that loses the controller must still wait.
     pub fn mutes_controller(&mut self) -> bool {
         let Some(course) = &mut self.tiering else { return false };
         if let Some(until) = course.muted_until {
