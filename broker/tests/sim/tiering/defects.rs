@@ -212,7 +212,7 @@ fn replica_that_is_behind_the_store_is_elected() {
 #[test]
 fn replica_with_another_history_is_elected() {
     assert_catches(
-        &[(Defect::LeadWithOtherHistory, "and holds the first")],
+        &[(Defect::LeadWithOtherHistory, "the store ends with")],
         &REPLICATED,
         |script| {
             script.elect(C);
