@@ -7,11 +7,10 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_schema_formats::{Schema, SchemaId};
 use tokio::time::Instant;
 
 use crate::error::DecodeError;
-use crate::framing::SchemaId;
-use crate::schema::Schema;
 
 const SCHEMAS_MAX: usize = 1000;
 /// Counts the text of the schemas.
@@ -94,8 +93,9 @@ impl Cache {
 
 #[cfg(test)]
 mod tests {
+    use thalweg_schema_formats::schema_id;
+
     use super::*;
-    use crate::framing::schema_id;
 
     fn id(number: usize) -> SchemaId {
         schema_id(&(number as u64).to_be_bytes()[3..]).unwrap()

@@ -5,15 +5,14 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use thalweg_schema_formats::{
+    Annotations, Schema, SchemaFormat, SchemaId, may_be_coincidence, schema_id, split,
+};
 use tokio::time::{Instant, timeout};
 
 use crate::cache::{Cache, KeyKind};
 use crate::error::DecodeError;
-use crate::framing::{self, SchemaId};
-use crate::output::Annotations;
 use crate::registry::{OptionsError, Registry, RegistryOptions};
-use crate::schema::Schema;
-use crate::source::SchemaFormat;
 
 /// The longest wait for a schema with all its references.
 const FETCH_MAX: Duration = Duration::from_secs(10);
@@ -120,18 +119,18 @@ impl Decoder {
 
     /// Decodes a key, without decoding the value of its record.
     ///
-    /// Many keys are integers, which [may resemble](framing::may_be_coincidence) the framing. Such a
+    /// Many keys are integers, which [may resemble](may_be_coincidence) the framing. Such a
     /// key has a schema only if it fits that schema exactly, and causes only a few requests.
     pub async fn key(&self, key: &[u8], value: Option<&[u8]>) -> Option<Decoded> {
-        if !framing::may_be_coincidence(key) {
+        if !may_be_coincidence(key) {
             return self.decode(key).await;
         }
-        let (shared, id) = (self.shared.as_ref()?, framing::schema_id(key)?);
-        let value_schema = value.and_then(framing::schema_id);
+        let (shared, id) = (self.shared.as_ref()?, schema_id(key)?);
+        let value_schema = value.and_then(schema_id);
         let kind = KeyKind {
             topic: self.topic,
             // The ids in integer values differ from record to record.
-            value_schema: value_schema.filter(|_| !value.is_some_and(framing::may_be_coincidence)),
+            value_schema: value_schema.filter(|_| !value.is_some_and(may_be_coincidence)),
             magnitude: id.get().ilog2(),
         };
         let must_know = self.is_search && !id.is_unlikely();
@@ -160,7 +159,7 @@ impl Decoder {
     /// for the registry only if the schema is not cached and has not just failed.
     pub async fn decode(&self, bytes: &[u8]) -> Option<Decoded> {
         let shared = self.shared.as_ref()?;
-        let (id, payload) = framing::split(bytes)?;
+        let (id, payload) = split(bytes)?;
         // A long run of records must not keep the other tasks of the thread waiting.
         tokio::task::yield_now().await;
         let schema = shared.schema(id).await;

@@ -1,9 +1,6 @@
 //! The reasons why a key or value cannot be shown as JSON.
 
-use crate::framing::SchemaId;
-
-/// The most characters of a library's message, which may quote a whole schema or value.
-const CAUSE_CHARS_MAX: usize = 300;
+use thalweg_schema_formats::SchemaId;
 
 /// The reason why a key or value in Confluent's framing was not decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -23,13 +20,4 @@ pub enum DecodeError {
          search for such a key by its bytes, in Base64"
     )]
     NotTried { schema: SchemaId },
-}
-
-/// A library's message, shortened.
-pub(crate) fn cause(error: impl std::fmt::Display) -> String {
-    let mut text = error.to_string();
-    if let Some((end, _)) = text.char_indices().nth(CAUSE_CHARS_MAX) {
-        text.replace_range(end.., "…");
-    }
-    text
 }

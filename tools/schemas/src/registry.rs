@@ -8,11 +8,10 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use thalweg_download::{DownloadError, Request, Url};
+use thalweg_schema_formats::{Import, SchemaFormat, SchemaId, Source, cause};
 use thalweg_tls::{FileError, KeyFile, Trust};
 
-use crate::error::{DecodeError, cause};
-use crate::framing::SchemaId;
-use crate::source::{Import, SchemaFormat, Source};
+use crate::error::DecodeError;
 
 /// The most schemas that one schema refers to, directly or not.
 const IMPORTS_MAX: usize = 100;

@@ -10,6 +10,7 @@ const ORDER: &[(&str, &[&str])] = &[
     ("protocol/sasl", &["protocol"]),
     ("protocol/tls", &[]),
     ("protocol/download", &["tls"]),
+    ("protocol/schemas", &[]),
     ("client", &["protocol", "sasl", "tls"]),
     ("broker/foundation", &[]),
     ("broker/storage", &["protocol", "foundation"]),
@@ -39,7 +40,7 @@ const ORDER: &[(&str, &[&str])] = &[
     ),
     ("tools/harness", &["protocol", "foundation", "storage"]),
     ("tools/testing", &["sasl", "tls", "storage", "broker", "client", "harness"]),
-    ("tools/schemas", &["tls", "download"]),
+    ("tools/schemas", &["tls", "download", "schema-formats"]),
     ("tools/operations", &["protocol", "sasl", "tls", "base", "client", "schemas"]),
     ("tools/web", &["protocol", "sasl", "tls", "client", "schemas", "operations"]),
     (

@@ -17,7 +17,7 @@ const PAYLOAD_BYTES_MAX: usize = 1024 * 1024;
 /// The parsers recurse through nested types and references. Only the used pages take memory.
 const COMPILER_STACK_BYTES: usize = 256 * 1024 * 1024;
 
-pub(crate) enum Schema {
+pub enum Schema {
     Avro(AvroSchema),
     Protobuf(ProtobufSchema),
     /// The payload is JSON already, and is not validated against the schema.
@@ -28,7 +28,7 @@ pub(crate) enum Schema {
 
 impl Schema {
     /// Compiles on a thread of its own, so that a large schema does not delay other tasks.
-    pub(crate) async fn compile(source: Source) -> Result<Self, String> {
+    pub async fn compile(source: Source) -> Result<Self, String> {
         let (sender, receiver) = oneshot::channel();
         let compile = move || {
             let _ = sender.send(match source.format {
@@ -42,7 +42,7 @@ impl Schema {
         receiver.await.map_err(|_| "its parser has failed".to_owned())?
     }
 
-    pub(crate) const fn format(&self) -> SchemaFormat {
+    pub const fn format(&self) -> SchemaFormat {
         match self {
             Self::Avro(_) => SchemaFormat::Avro,
             Self::Protobuf(_) => SchemaFormat::Protobuf,
@@ -51,7 +51,7 @@ impl Schema {
     }
 
     /// The payload as one line of JSON.
-    pub(crate) fn decode(&self, payload: &[u8]) -> Result<(String, Annotations), String> {
+    pub fn decode(&self, payload: &[u8]) -> Result<(String, Annotations), String> {
         let mut output = Output::for_payload(payload);
         match self {
             Self::Json { title } => {

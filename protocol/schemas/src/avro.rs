@@ -18,7 +18,7 @@ use self::reader::Reader;
 use crate::output::Output;
 use crate::source::Source;
 
-pub(crate) struct AvroSchema(Layout);
+pub struct AvroSchema(Layout);
 
 impl AvroSchema {
     pub(crate) fn compile(source: &Source) -> Result<Self, String> {

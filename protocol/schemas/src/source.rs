@@ -37,23 +37,23 @@ impl fmt::Display for SchemaFormat {
 
 /// The text of a schema, with all schemas that it refers to.
 #[derive(Debug)]
-pub(crate) struct Source {
-    pub(crate) format: SchemaFormat,
-    pub(crate) text: String,
+pub struct Source {
+    pub format: SchemaFormat,
+    pub text: String,
     /// Each import comes after the imports that it refers to.
-    pub(crate) imports: Vec<Import>,
+    pub imports: Vec<Import>,
 }
 
 /// A schema that another schema refers to.
 #[derive(Debug)]
-pub(crate) struct Import {
+pub struct Import {
     /// The name of an Avro type, or the path of a Protobuf file.
-    pub(crate) name: String,
-    pub(crate) text: String,
+    pub name: String,
+    pub text: String,
 }
 
 impl Source {
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.text.len() + self.imports.iter().map(|import| import.text.len()).sum::<usize>()
     }
 }

@@ -17,7 +17,7 @@ use self::reader::Reader;
 use crate::output::Output;
 use crate::source::Source;
 
-pub(crate) struct ProtobufSchema(Catalog);
+pub struct ProtobufSchema(Catalog);
 
 impl ProtobufSchema {
     pub(crate) fn compile(source: &Source) -> Result<Self, String> {

@@ -19,7 +19,8 @@ impl SchemaId {
         self.0
     }
 
-    pub(crate) const fn is_unlikely(self) -> bool {
+    /// Whether the id is higher than registries count.
+    pub const fn is_unlikely(self) -> bool {
         self.0 >= UNLIKELY_ID_MIN
     }
 }
@@ -43,7 +44,7 @@ pub fn may_be_coincidence(bytes: &[u8]) -> bool {
 
 /// The schema id and the payload. Registries count from 1, so a small 64-bit integer, which is a
 /// common key, is not mistaken for schema 0.
-pub(crate) fn split(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
+pub fn split(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
     let (id, payload) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
     let id = u32::try_from(i32::from_be_bytes(*id)).ok().filter(|id| *id > 0)?;
     Some((SchemaId(id), payload))
