@@ -53,11 +53,21 @@ pub fn server_config(
 
 /// The client sends the certificate of `identity` if the server asks for a certificate.
 pub fn client_config(trust: &Trust, identity: Option<&Identity>) -> Arc<ClientConfig> {
+    config_with(ServerVerifier { trust: trust.clone(), verifies_name: true }, identity)
+}
+
+/// Like [`client_config`], but accepts a trusted certificate for any host. Many clusters of Kafka
+/// have certificates without the names of their brokers.
+pub fn client_config_for_any_name(trust: &Trust, identity: Option<&Identity>) -> Arc<ClientConfig> {
+    config_with(ServerVerifier { trust: trust.clone(), verifies_name: false }, identity)
+}
+
+fn config_with(verifier: ServerVerifier, identity: Option<&Identity>) -> Arc<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(PROVIDER.clone())
         .with_safe_default_protocol_versions()
         .expect("the provider has ciphers for both versions")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(ServerVerifier(trust.clone())));
+        .with_custom_certificate_verifier(Arc::new(verifier));
     let mut config = match identity {
         Some(identity) => builder.with_client_cert_resolver(identity.resolver()),
         None => builder.with_no_client_auth(),

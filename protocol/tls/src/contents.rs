@@ -9,8 +9,11 @@ use crate::certificate::Certificate;
 use crate::der::{BIT_STRING, CONTEXT_0, Element, INTEGER, OCTET_STRING, OID, SEQUENCE};
 use crate::encryption::{decrypt_pkcs8, decrypt_traditional, open_key_store};
 use crate::file_error::{FileError, Problem};
+use crate::java_store::{self, is_java_store};
 use crate::key_file::KeyFile;
 use crate::pem::{self, Block};
+
+const JCEKS_MAGIC: [u8; 4] = [0xce; 4];
 
 #[derive(Default)]
 pub(crate) struct Contents {
@@ -26,7 +29,12 @@ pub(crate) struct Contents {
 enum StoredKey {
     Plain(Vec<u8>),
     Pkcs8(Vec<u8>),
-    Traditional { dek_info: String, encrypted: Vec<u8> },
+    Traditional {
+        dek_info: String,
+        encrypted: Vec<u8>,
+    },
+    /// A key in a JKS file, whose cipher is not supported.
+    Java,
 }
 
 impl Contents {
@@ -47,6 +55,7 @@ impl Contents {
             StoredKey::Traditional { dek_info, encrypted } => {
                 decrypt_traditional(dek_info, encrypted, password)
             }
+            StoredKey::Java => Err(Problem::JavaKeyStore),
         };
         self.keys.iter().map(decrypt).collect()
     }
@@ -64,8 +73,13 @@ impl Contents {
     }
 
     fn add_file(&mut self, file: &KeyFile, password: Option<&str>) -> Result<(), Problem> {
-        if let [0xfe, 0xed, 0xfe, 0xed, ..] | [0xce, 0xce, 0xce, 0xce, ..] = file.content() {
+        if file.content().starts_with(&JCEKS_MAGIC) {
             return Err(Problem::JavaKeyStore);
+        }
+        if is_java_store(file.content()) {
+            let store = java_store::parse(file.content()).ok_or(Problem::Damaged("an entry"))?;
+            self.keys.extend(store.has_key.then_some(StoredKey::Java));
+            return store.certificates.into_iter().try_for_each(|der| self.add_certificate(der));
         }
         if is_key_store(file.content()) {
             let store = open_key_store(file.content(), password)?;

@@ -23,7 +23,7 @@ pub enum Problem {
     UnknownFormat,
     /// Names the damaged part.
     Damaged(&'static str),
-    /// A key store in one of Java's own formats, JKS or JCEKS.
+    /// A key in Java's own format JKS, or anything in its format JCEKS.
     JavaKeyStore,
     PasswordNeeded,
     WrongPassword,

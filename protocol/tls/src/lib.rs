@@ -22,6 +22,7 @@ mod handshake_error;
 mod identity;
 #[cfg(feature = "issuing")]
 pub mod issuing;
+mod java_store;
 mod key_file;
 mod pem;
 mod private_key;
@@ -34,7 +35,9 @@ pub use rustls::pki_types::{CertificateDer, ServerName};
 pub use rustls::{self, ClientConfig, ServerConfig};
 
 pub use self::certificate::Certificate;
-pub use self::config::{ClientCertificates, client_config, server_config, server_name};
+pub use self::config::{
+    ClientCertificates, client_config, client_config_for_any_name, server_config, server_name,
+};
 pub use self::date::Date;
 pub use self::file_error::{FileError, Problem};
 pub use self::handshake_error::{Cause, FIRST_BYTE, HandshakeError, REFUSAL, is_tls_record};

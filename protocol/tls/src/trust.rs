@@ -34,7 +34,7 @@ impl Trust {
         Self::parse(&KeyFile::read(ca_file)?, KeyFile::read_password(password_file)?.as_deref())
     }
 
-    /// Takes PEM, DER, PKCS#7 or PKCS#12, which may need the password.
+    /// Takes PEM, DER, PKCS#7, JKS or PKCS#12, which may need the password.
     pub fn parse(file: &KeyFile, password: Option<&str>) -> Result<Self, FileError> {
         let contents = Contents::parse(file, password)?;
         if contents.certificates.is_empty() {

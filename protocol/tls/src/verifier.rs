@@ -193,7 +193,10 @@ fn verify_issuers<'a>(
 }
 
 #[derive(Debug)]
-pub(crate) struct ServerVerifier(pub(crate) Trust);
+pub(crate) struct ServerVerifier {
+    pub(crate) trust: Trust,
+    pub(crate) verifies_name: bool,
+}
 
 impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
@@ -204,8 +207,10 @@ impl ServerCertVerifier for ServerVerifier {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let leaf = verify_issuers(&self.0, leaf, intermediates, now)?;
-        verify_server_name(&leaf, name)?;
+        let leaf = verify_issuers(&self.trust, leaf, intermediates, now)?;
+        if self.verifies_name {
+            verify_server_name(&leaf, name)?;
+        }
         Ok(ServerCertVerified::assertion())
     }
 

@@ -96,11 +96,12 @@ fn chains_in_pkcs7_and_der() {
 #[test]
 fn trust_in_each_form() {
     let server = identity("ec.pem+cas.pem", "ec.key", None).unwrap();
-    let stores = ["openssl-trust.p12", "keytool-trust.p12", "openssl.p12"];
+    let stores = ["openssl-trust.p12", "keytool-trust.p12", "openssl.p12", "trust.jks", "real.jks"];
     for form in ["root.der", "cas.pem", "chain.p7b", "pinned.pem+root.pem"].iter().chain(&stores) {
         assert_eq!(visit(&server, &trust(form)), Ok(()), "{form}");
     }
     assert!(Trust::parse(&file("ec-aes256.key+root.pem"), None).is_ok());
+    assert!(Trust::parse(&file("trust.jks"), None).is_ok());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use thalweg_tls::issuing::{Authority, always};
 use thalweg_tls::rustls::{CipherSuite, ClientConnection, Connection, HandshakeKind};
 use thalweg_tls::{
     Cause, ClientCertificates, ClientVerifier, HandshakeError, Identity, KeyFile, REFUSAL, Trust,
-    client_config, is_tls_record, server_config, server_name,
+    client_config, client_config_for_any_name, is_tls_record, server_config, server_name,
 };
 
 use crate::support::{Ends, PASSWORD, YEAR, file, handshake, identity, now, trust, visit};
@@ -55,6 +55,15 @@ fn server_with_another_name() {
     check(ends.client, Cause::WrongName, "is not for ::1, only for localhost, 127.0.0.1");
     check(ends.server, Cause::Rejected, "expects another host name");
     check(server_name("host:9092"), Cause::WrongName, "not a host name");
+}
+
+#[test]
+fn any_name_still_needs_a_trusted_ca() {
+    let server = server_config(&server(), ClientCertificates::Ignored).unwrap();
+    let visit = |trust| handshake(&client_config_for_any_name(&trust, None), &server, "[::1]");
+    assert!(visit(trust("root.pem")).client.is_ok());
+    let other = Authority::new("other", always()).unwrap().trust();
+    check(visit(other).client, Cause::UnknownIssuer, "not issued by a trusted CA");
 }
 
 #[test]

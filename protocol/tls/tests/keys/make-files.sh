@@ -110,6 +110,7 @@ keytool_store keytool-ec.p12 EC
 keytool_store keytool-legacy.p12 EC -J-Dkeystore.pkcs12.legacy
 keytool_store real.jks EC -storetype JKS
 keytool -importcert -keystore keytool-trust.p12 "${store[@]}" -alias root -file root.pem
+keytool -importcert -keystore trust.jks -storetype JKS "${store[@]}" -alias root -file root.pem
 keytool -importcert -keystore real.jceks -storetype JCEKS "${store[@]}" -alias root -file root.pem
 cp keytool-ec.p12 keytool-two-keys.p12
 keytool -genkeypair -keystore keytool-two-keys.p12 "${store[@]}" -alias second -keyalg EC -dname CN=second
