@@ -7,11 +7,11 @@ use crate::config::setting::{Raw, SourceSetting};
 
 /// One of Kafka's settings. Not `Debug`, because the value may be a secret.
 #[derive(Clone)]
-pub(in crate::config) struct Property {
-    pub(in crate::config) name: String,
+pub struct Property {
+    pub name: String,
     /// Without surrounding white space.
-    pub(in crate::config) value: String,
-    pub(in crate::config) origin: Origin,
+    pub value: String,
+    pub origin: Origin,
 }
 
 impl Property {

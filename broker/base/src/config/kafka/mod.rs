@@ -18,9 +18,10 @@ mod variables;
 
 pub use counterparts::counterparts_table;
 pub(super) use given::KafkaSettings;
+pub use given::Property;
 pub(super) use hints::hint;
 pub use listeners::Machine;
-pub use properties::is_named_properties;
-pub(super) use properties::{is_properties, parse_properties};
+pub(super) use properties::is_properties;
+pub use properties::{is_named_properties, parse_properties};
 pub(super) use translation::translate;
 pub(super) use variables::{read_variables, unused_variables};

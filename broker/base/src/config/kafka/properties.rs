@@ -34,10 +34,7 @@ pub(in crate::config) fn is_properties(path: &Path, text: &str) -> bool {
 }
 
 /// The settings of a file, in the order of their lines. `path` is only used in messages.
-pub(in crate::config) fn parse_properties(
-    path: &Path,
-    text: &str,
-) -> Result<Vec<Property>, ConfigError> {
+pub fn parse_properties(path: &Path, text: &str) -> Result<Vec<Property>, ConfigError> {
     let property = |(line, text): (usize, String)| {
         let origin = Origin::File { path: path.to_owned(), line };
         let (name, value) = split(&text);

@@ -1,0 +1,155 @@
+//! The ACLs and the quotas of the source.
+
+use thalweg_protocol::access::{
+    Acl, Operation, Pattern, PatternKind, Permission, Quota, QuotaEntity, QuotaKey, QuotaName,
+    ResourceKind,
+};
+use thalweg_protocol::kafka::ErrorCode;
+use thalweg_protocol::kafka::describe_acls::{AclDescription, AclResource, DescribeAclsRequest};
+use thalweg_protocol::kafka::describe_client_quotas::{
+    DescribeClientQuotasRequest, DescribedValue, EntityPart,
+};
+
+use super::brokers::Brokers;
+use super::error::{SourceError, check};
+
+/// Matches every value of a field in a filter of ACLs.
+const ANY: i8 = 1;
+
+/// The entries of the source, divided by whether Thalweg can store them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Described<T> {
+    /// Sorted.
+    pub items: Vec<T>,
+    /// A sentence for each other entry.
+    pub left_out: Vec<String>,
+}
+
+impl<T: Ord> Described<T> {
+    fn divide(entries: impl Iterator<Item = Result<T, String>>) -> Self {
+        let (mut items, mut left_out) = (Vec::new(), Vec::new());
+        for entry in entries {
+            match entry {
+                Ok(item) => items.push(item),
+                Err(reason) => left_out.push(reason),
+            }
+        }
+        items.sort_unstable();
+        left_out.sort_unstable();
+        Self { items, left_out }
+    }
+}
+
+pub(super) async fn acls(brokers: &Brokers) -> Result<Described<Acl>, SourceError> {
+    let request = DescribeAclsRequest {
+        resource_type_filter: ANY,
+        pattern_type_filter: ANY,
+        operation: ANY,
+        permission_type: ANY,
+        ..Default::default()
+    };
+    let response = brokers.call_any(&request).await?;
+    // A source without an authorizer has no ACLs.
+    if response.error_code != ErrorCode::SECURITY_DISABLED {
+        check(response.error_code, "list the ACLs", "Describe on the cluster")?;
+    }
+    let resources = response.resources.iter();
+    Ok(Described::divide(resources.flat_map(|on| on.acls.iter().map(move |entry| acl(on, entry)))))
+}
+
+fn acl(resource: &AclResource, entry: &AclDescription) -> Result<Acl, String> {
+    let (principal, name) = (&entry.principal, &resource.resource_name);
+    let is_denial = entry.permission_type.cast_unsigned() == Permission::Deny.number();
+    let noun = if is_denial { "denial" } else { "ACL" };
+    let left_out =
+        |reason: &str| format!("the {noun} for {principal:?} on {name:?} is left out: {reason}");
+    let user = principal.strip_prefix("User:").ok_or_else(|| left_out("it names no user"))?;
+    let known = || {
+        let pattern = Pattern {
+            resource: ResourceKind::from_number(resource.resource_type.cast_unsigned())?,
+            kind: PatternKind::from_number(resource.pattern_type.cast_unsigned())?,
+            name: name.clone(),
+        };
+        let operation = Operation::from_number(entry.operation.cast_unsigned())?;
+        let permission = Permission::from_number(entry.permission_type.cast_unsigned())?;
+        Some(Acl {
+            user: user.to_owned(),
+            host: entry.host.clone(),
+            pattern,
+            operation,
+            permission,
+        })
+    };
+    let acl = known().ok_or_else(|| left_out("its resource or its operation is unknown"))?;
+    acl.check().map_err(|error| left_out(&error.to_string()))?;
+    Ok(acl)
+}
+
+pub(super) async fn quotas(brokers: &Brokers) -> Result<Described<Quota>, SourceError> {
+    let response = brokers.call_any(&DescribeClientQuotasRequest::default()).await?;
+    check(response.error_code, "list the quotas", "DescribeConfigs on the cluster")?;
+    let entities = response.entries.iter().flatten();
+    let all = entities.flat_map(|of| of.values.iter().map(move |value| quota(&of.entity, value)));
+    Ok(Described::divide(all))
+}
+
+fn quota(parts: &[EntityPart], described: &DescribedValue) -> Result<Quota, String> {
+    let left_out = |reason: &str| {
+        let part = |part: &EntityPart| {
+            format!("{} {}", part.entity_type, part.entity_name.as_deref().unwrap_or("<default>"))
+        };
+        let entity = parts.iter().map(part).collect::<Vec<_>>().join(" with ");
+        let (key, entity) = (described.key.escape_debug(), entity.escape_debug());
+        format!("the quota {key} of {entity} is left out: {reason}")
+    };
+    let mut entity = QuotaEntity { user: None, client_id: None };
+    for part in parts {
+        let name = Some(part.entity_name.clone().map_or(QuotaName::Default, QuotaName::Named));
+        match part.entity_type.as_str() {
+            "user" => entity.user = name,
+            "client-id" => entity.client_id = name,
+            _ => return Err(left_out("only users and client ids have quotas here")),
+        }
+    }
+    let key = QuotaKey::from_name(&described.key);
+    let key = key.ok_or_else(|| left_out("there is no such quota here"))?;
+    let quota = Quota { entity, key, value: described.value };
+    quota.check().map_err(|error| left_out(&error.to_string()))?;
+    Ok(quota)
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_protocol::access::QuotaValue;
+
+    use super::*;
+
+    #[test]
+    fn acls_that_cannot_be_stored_are_named() {
+        let resource = AclResource {
+            resource_type: 2,
+            resource_name: "orders".to_owned(),
+            ..Default::default()
+        };
+        let denial = |principal: &str, host: &str| {
+            let (principal, host) = (principal.to_owned(), host.to_owned());
+            acl(&resource, &AclDescription { principal, host, operation: 4, permission_type: 2 })
+        };
+        let orders = Pattern::literal(ResourceKind::Topic, "orders");
+        assert_eq!(denial("User:eve", "*"), Ok(Acl::deny("eve", Operation::Write, orders)));
+        let expected = r#"the denial for "Group:a" on "orders" is left out: it names no user"#;
+        assert_eq!(denial("Group:a", "*"), Err(expected.to_owned()));
+        assert!(denial("User:eve", "example.org").unwrap_err().contains("one IP address"));
+    }
+
+    #[test]
+    fn quotas_that_cannot_be_stored_are_named() {
+        let read = |entity_type: &str, key: &str| {
+            let part = EntityPart { entity_type: entity_type.to_owned(), entity_name: None };
+            quota(&[part], &DescribedValue { key: key.to_owned(), value: QuotaValue::new(9.0) })
+        };
+        assert_eq!(read("user", "producer_byte_rate").unwrap().entity.to_string(), "each user");
+        assert!(read("ip", "connection_creation_rate").unwrap_err().contains("of ip <default>"));
+        assert!(read("user", "controller_mutation_rate").unwrap_err().contains("no such quota"));
+    }
+}

@@ -1,0 +1,117 @@
+//! The handle through which the copier reads the source.
+
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use thalweg_protocol::access::{Acl, Quota};
+use thalweg_protocol::{BrokerId, ClusterId, Offset, PartitionIndex};
+
+use super::access::{self, Described};
+use super::brokers::Brokers;
+use super::error::SourceError;
+use super::fetcher::Fetcher;
+use super::groups::{self, Group, GroupOffsets};
+use super::offsets::{self, Boundary};
+use super::options::SourceOptions;
+use super::retry::retrying;
+use super::settings::{self, Setting};
+use super::topics::{Leaders, Topic};
+
+/// A cluster with Kafka's protocol. Cheap to clone.
+///
+/// Methods that take a list return a result for each entry, in the same order. All of them can be
+/// cancelled.
+#[derive(Clone, Debug)]
+pub struct Source {
+    brokers: Arc<Brokers>,
+    leaders: Arc<Leaders>,
+}
+
+impl Source {
+    /// Logs in, and learns the cluster id that every later connection must show.
+    pub async fn connect(options: SourceOptions) -> Result<Self, SourceError> {
+        let brokers = Arc::new(Brokers::connect(options).await?);
+        Ok(Self { brokers, leaders: Arc::default() })
+    }
+
+    /// The id as Kafka's tools print it.
+    pub fn cluster_id(&self) -> &str {
+        self.brokers.cluster_id()
+    }
+
+    /// Whether the source is this cluster of Thalweg.
+    pub fn is_cluster(&self, id: ClusterId) -> bool {
+        self.cluster_id() == URL_SAFE_NO_PAD.encode(id.as_bytes())
+    }
+
+    /// All topics that the user may describe, sorted by name.
+    pub async fn topics(&self) -> Result<Vec<Topic>, SourceError> {
+        self.leaders.describe_all(&self.brokers).await
+    }
+
+    /// Unlike [`Self::topics`], tells a missing topic from a hidden topic.
+    pub async fn topics_named(
+        &self,
+        names: &[String],
+    ) -> Result<Vec<Result<Topic, SourceError>>, SourceError> {
+        self.leaders.describe(&self.brokers, names).await
+    }
+
+    /// Asks the leaders, and retries for about a second.
+    pub async fn offsets(
+        &self,
+        partitions: &[(String, PartitionIndex)],
+        which: Boundary,
+    ) -> Vec<Result<Offset, SourceError>> {
+        let attempt = |partitions| offsets::list(&self.brokers, &self.leaders, partitions, which);
+        retrying(partitions, |_| true, attempt).await
+    }
+
+    /// The effective settings of each topic.
+    pub async fn topic_settings(
+        &self,
+        topics: &[String],
+    ) -> Result<Vec<Result<Vec<Setting>, SourceError>>, SourceError> {
+        settings::describe(&self.brokers, settings::TOPIC, topics).await
+    }
+
+    /// The effective settings of each group, which exist from Kafka 4.0 on.
+    pub async fn group_settings(
+        &self,
+        groups: &[Group],
+    ) -> Result<Vec<Result<Vec<Setting>, SourceError>>, SourceError> {
+        let names: Vec<String> = groups.iter().map(|group| group.name.clone()).collect();
+        settings::describe(&self.brokers, settings::GROUP, &names).await
+    }
+
+    /// All groups that the user may describe, sorted by name. Fails if a coordinator is missing.
+    pub async fn groups(&self) -> Result<Vec<Group>, SourceError> {
+        groups::list(&self.brokers, &self.leaders).await
+    }
+
+    /// Retries for about a second, also while a transaction is about to change an offset.
+    pub async fn group_offsets(&self, groups: &[Group]) -> Vec<Result<GroupOffsets, SourceError>> {
+        let attempt = |groups| groups::offsets(&self.brokers, groups);
+        retrying(groups, |found: &GroupOffsets| found.unstable.is_empty(), attempt).await
+    }
+
+    /// Whether each group has members now. Retries for about a second.
+    pub async fn has_members(&self, groups: &[Group]) -> Vec<Result<bool, SourceError>> {
+        retrying(groups, |_| true, |groups| groups::have_members(&self.brokers, groups)).await
+    }
+
+    pub async fn acls(&self) -> Result<Described<Acl>, SourceError> {
+        access::acls(&self.brokers).await
+    }
+
+    /// Fails as unsupported before Kafka 2.6.
+    pub async fn quotas(&self) -> Result<Described<Quota>, SourceError> {
+        access::quotas(&self.brokers).await
+    }
+
+    /// A fetcher for the partitions of one leader. It connects at its first fetch.
+    pub fn fetcher(&self, leader: BrokerId) -> Fetcher {
+        Fetcher::new(Arc::clone(&self.brokers), leader)
+    }
+}
