@@ -55,9 +55,11 @@ put() { install -D --mode=644 /dev/stdin "$1"; }
 
 # stage FOLDER PREFIX ZSH: the files below an installation's PREFIX. ZSH is the folder in which zsh looks there.
 stage() {
-    local doc=$1/share/doc/thalweg
+    local doc=$1/share/doc/thalweg unit
     install -D --mode=755 "$binary" "$1/bin/thalweg"
-    sed "s|/usr/bin/thalweg|$2/bin/thalweg|" packaging/thalweg.service | put "$1/lib/systemd/system/thalweg.service"
+    for unit in thalweg.service thalweg-migrate.service; do
+        sed "s|/usr/bin/thalweg|$2/bin/thalweg|" "packaging/$unit" | put "$1/lib/systemd/system/$unit"
+    done
     "$generator" man "$1/share/man/man1"
     gzip -9n "$1"/share/man/man1/*
     "$generator" completions bash | put "$1/share/bash-completion/completions/thalweg"
@@ -67,7 +69,7 @@ stage() {
     put "$doc/copyright" <LICENSE
     python3 packaging/licences.py "$target" | gzip -9n | put "$doc/third-party-licences.gz"
     gzip -9n <CHANGELOG.md | put "$doc/changelog.gz"
-    install -D --mode=644 --target-directory="$doc/examples" config/{broker,cluster}.toml
+    install -D --mode=644 --target-directory="$doc/examples" config/{broker,cluster}.toml packaging/migrate.env
 }
 
 make_tarball() {

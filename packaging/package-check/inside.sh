@@ -22,7 +22,7 @@ await() {
 step "the package installs, and starts nothing"
 dpkg --install ./*.deb
 [ "$(state ActiveState) $(state UnitFileState)" = "inactive disabled" ]
-systemd-analyze verify thalweg.service
+systemd-analyze verify thalweg.service thalweg-migrate.service
 man --where thalweg-topic-create
 
 step "the demo runs"
@@ -33,6 +33,18 @@ systemctl enable --now thalweg
 [ "$(state StatusText)" = "serving clients" ]
 thalweg topic create events
 echo kept | thalweg produce events
+
+step "the copier's service mirrors a second broker"
+thalweg serve --listen 127.0.0.1:9192 --http off --data-dir /tmp/source 2>/dev/null &
+source_pid=$!
+echo copied | thalweg produce mirrored --broker 127.0.0.1:9192
+sed 's/^THALWEG_FROM=.*/THALWEG_FROM=127.0.0.1:9192/' /usr/share/doc/thalweg/examples/migrate.env >/etc/thalweg/migrate.env
+systemctl start thalweg-migrate
+timeout 60 bash -c 'until thalweg consume mirrored 2>/dev/null | grep copied; do sleep 0.1; done'
+systemctl stop thalweg-migrate
+[ "$(systemctl show thalweg-migrate --value --property Result)" = success ]
+kill "$source_pid"
+rm /etc/thalweg/migrate.env
 
 step "the boot does not wait for the service, but a shutdown does"
 [[ $(state Before) != *multi-user.target* && $(state Before) = *shutdown.target* ]]

@@ -76,6 +76,25 @@ backup:
     limits:
       memory: 512Mi
 
+# A Deployment that runs `thalweg migrate`: it makes this cluster a standby of another cluster, or moves that cluster here.
+migrate:
+  # Addresses of the source, separated by commas. Empty: no copier.
+  from: ""
+  # The Secret with the key `client.properties`, for TLS and the login at the source. That file may name other keys as files.
+  existingSecret: ""
+  # The key of a token for OAUTHBEARER in that Secret. The copier reads it at each login.
+  tokenKey: ""
+  # Whether later changes of ACLs and quotas at the source are applied, as a standby needs it.
+  followAccess: true
+  # Further options of `thalweg migrate`, such as --exclude=PATTERN or --rate=50MiB.
+  extraArgs: []
+  resources:
+    requests:
+      cpu: 250m
+      memory: 256Mi
+    limits:
+      memory: 512Mi
+
 # An existing service account for the brokers and for backups, to which the cloud grants the buckets. Empty: the default.
 serviceAccountName: ""
 
@@ -84,6 +103,13 @@ console:
   # "off", "read", or "write", which also allows changes. With `auth.enabled`, users log in and have their own rights.
   mode: "off"
   # The host names under which browsers and programs reach that port, besides localhost and IP addresses.
+  hosts: []
+
+# The REST API of the schema registry, on port 8081 of each pod and of the Service.
+schemaRegistry:
+  # With `auth.enabled`, serializers log in and have their own rights. Without it, all who reach the port may change schemas.
+  enabled: false
+  # The host names under which serializers reach that port, besides those of the Service, localhost and IP addresses.
   hosts: []
 
 # A Service for each broker, for clients outside of Kubernetes.
@@ -155,7 +181,7 @@ podSecurityContext:
   seccompProfile:
     type: RuntimeDefault
 
-# These go into the brokers' pods as they are; annotations, labels and variables also into those of backups.
+# These go into the brokers' pods as they are; annotations, labels and variables also into those of backups and the copier.
 # An `affinity` replaces the chart's, which prefers one broker for each node.
 podAnnotations: {}
 podLabels: {}

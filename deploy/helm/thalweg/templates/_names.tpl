@@ -23,6 +23,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 app.kubernetes.io/component: broker
 {{- end -}}
 
+{{- define "thalweg.copierLabels" -}}
+{{ include "thalweg.releaseLabels" . }}
+app.kubernetes.io/component: migrate
+{{- end -}}
+
 {{/* The host at which clients begin. */}}
 {{- define "thalweg.bootstrapHost" -}}
 {{ include "thalweg.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

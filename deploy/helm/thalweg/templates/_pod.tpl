@@ -1,4 +1,4 @@
-{{/* The parts that the pods of brokers, of the drain and of backups share. */}}
+{{/* The parts that the pods of brokers, of the drain, of backups and of the copier share. */}}
 
 {{- define "thalweg.podSpec" -}}
 automountServiceAccountToken: false

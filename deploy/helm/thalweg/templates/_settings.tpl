@@ -57,11 +57,20 @@
 {{- $_ := set $all "tiering.cloud_identity" "true" -}}
 {{- end -}}
 {{- end -}}
+{{- $hosts := list -}}
 {{- if ne .Values.console.mode "off" -}}
 {{- $_ := set $all "http_api" .Values.console.mode -}}
-{{- with .Values.console.hosts -}}
-{{- $_ := set $all "http_hosts" (join "," .) -}}
+{{- $hosts = concat $hosts (.Values.console.hosts | default list) -}}
 {{- end -}}
+{{- if (.Values.schemaRegistry).enabled -}}
+{{- $_ := set $all "schema_registry.listen" (print .Values.bindAddress ":8081") -}}
+{{- $name := include "thalweg.name" . -}}
+{{- $inNamespace := print $name "." .Release.Namespace -}}
+{{- $service := list $name $inNamespace (print $inNamespace ".svc") (include "thalweg.bootstrapHost" .) -}}
+{{- $hosts = concat $hosts $service (.Values.schemaRegistry.hosts | default list) -}}
+{{- end -}}
+{{- with $hosts -}}
+{{- $_ := set $all "http_hosts" (join "," .) -}}
 {{- end -}}
 {{- include "thalweg.flatten" (dict "into" $all "prefix" "" "from" .Values.settings) -}}
 {{- toJson $all -}}

@@ -51,6 +51,10 @@
 {{- end -}}
 {{- end -}}
 
+{{- if and (.Values.migrate).tokenKey (not .Values.migrate.existingSecret) -}}
+{{- fail "migrate.tokenKey needs migrate.existingSecret, whose key it is" -}}
+{{- end -}}
+
 {{- with .Values.external -}}
 {{- if .enabled -}}
 {{- if not (or $.Values.auth.enabled .allowWithoutLogin) -}}

@@ -34,3 +34,6 @@ spec:
   ports:
     - { name: clients, port: 9092, targetPort: clients }
     - { name: http, port: 9644, targetPort: http }
+    {{- if (.Values.schemaRegistry).enabled }}
+    - { name: schemas, port: 8081, targetPort: schemas }
+    {{- end }}

@@ -84,6 +84,9 @@ spec:
             - { name: external, containerPort: 9094 }
             {{- end }}
             - { name: http, containerPort: 9644 }
+            {{- if (.Values.schemaRegistry).enabled }}
+            - { name: schemas, containerPort: 8081 }
+            {{- end }}
           # Both paths answer without TLS and login. /healthz also answers during a long recovery.
           livenessProbe:
             httpGet: { path: /healthz, port: http }

@@ -33,6 +33,7 @@ fn values_that_do_not_fit_are_refused() {
         (json!({ "tiering": { "url": "s3://a/b" } }), "set tiering.existingSecret"),
         (json!({ "tiering": { "url": "file:///store" } }), "shared by all pods"),
         (json!({ "tiering": { "caKey": "ca.crt" } }), "needs tiering.existingSecret"),
+        (json!({ "migrate": { "tokenKey": "token" } }), "needs migrate.existingSecret"),
         (json!({ "backup": { "url": "s3://a/b" } }), "set backup.existingSecret"),
         (
             json!({ "tiering": bucket("s3://a/b/"), "backup": bucket("s3://a/b/c") }),
@@ -74,6 +75,27 @@ fn settings_and_node_ports_reach_the_command_line() {
     assert!(!args.contains(&"--set=access.mode=enforce"), "{args:?}");
     let ports = release.all("Service").filter_map(|it| it["spec"]["ports"][0]["nodePort"].as_u64());
     assert_eq!(ports.collect::<Vec<_>>(), [30_090, 30_091, 30_092]);
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn registry_gets_a_port_and_the_names_of_its_service() {
+    let has_port = |release: &Release| {
+        release
+            .all("Service")
+            .any(|it| items(&it["spec"]["ports"]).iter().any(|it| it["port"] == 8081))
+    };
+    assert!(!has_port(&Release::render(&json!({}))));
+    let release =
+        Release::render(&json!({ "schemaRegistry": { "enabled": true, "hosts": ["a.example"] } }));
+    let args = args(&release);
+    assert!(
+        has_port(&release) && args.contains(&"--set=schema_registry.listen=0.0.0.0:8081"),
+        "{args:?}"
+    );
+    let hosts = args.iter().find_map(|it| it.strip_prefix("--set=http_hosts=")).unwrap();
+    assert!(hosts.ends_with(".svc.cluster.local,a.example"), "{hosts}");
+    assert!(!args.iter().any(|it| it.contains("http_api")), "{args:?}");
 }
 
 /// Checks that the pod's volume has each file that its arguments name, and returns the arguments.
@@ -125,6 +147,33 @@ fn cloud_identity_comes_with_the_service_account() {
         assert!(args_with_their_files(pod).contains(&option), "{pod}");
     }
     assert_eq!(Release::render(&json!({})).all("CronJob").count(), 0);
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn copier_gets_its_source_and_is_scraped() {
+    let migrate = json!({ "from": "a:1,b:1", "existingSecret": "source", "tokenKey": "token" });
+    let release =
+        Release::render(&json!({ "migrate": migrate, "serviceMonitor": { "enabled": true } }));
+    let pod = &release.only("Deployment")["spec"]["template"];
+    let args = args_with_their_files(pod);
+    let expected = [
+        "migrate",
+        "--from=a:1,b:1",
+        "--from-config=/etc/thalweg-source/client.properties",
+        "--from-token-file=/etc/thalweg-source/token",
+        "--follow-access",
+        "--metrics=0.0.0.0:9650",
+    ];
+    assert_eq!(args, expected);
+    assert_eq!(pod["spec"]["volumes"][1]["secret"]["secretName"], "source");
+    // The command knows all options: it stops at the help, before any request.
+    run(thalweg().args(args).arg("--help"), b"").good();
+
+    assert!(release.all("Service").all(|it| !selects(&it["spec"]["selector"], pod)));
+    let scraped = &release.only("PodMonitor")["spec"]["selector"]["matchLabels"];
+    assert!(selects(scraped, pod) && !selects(scraped, release.pod_template()));
+    assert_eq!(Release::render(&json!({})).all("Deployment").count(), 0);
 }
 
 #[test]
