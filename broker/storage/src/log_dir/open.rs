@@ -48,7 +48,9 @@ pub struct LogDir {
     pub(super) path: PathBuf,
     pub(super) fs: Arc<dyn FileSystem>,
     pub(super) options: LogDirOptions,
+    /// Locked while `meta.properties` is written, which hangs with the disk.
     pub(super) properties: Mutex<Properties>,
+    id: DirectoryId,
     is_new: bool,
     was_clean: bool,
     last_stop: LastStop,
@@ -143,6 +145,7 @@ impl LogDir {
             last_space: Mutex::default(),
             refused_bytes: AtomicU64::new(0),
             properties: Mutex::new(properties),
+            id: directory,
             is_new,
             ignored,
             deleted: Arc::default(),
@@ -204,9 +207,9 @@ impl LogDir {
         self.properties.locked().identity
     }
 
-    /// The directory's id in the cluster's metadata.
-    pub fn directory_id(&self) -> DirectoryId {
-        self.identity().directory
+    /// The directory's id in the cluster's metadata. Never waits for the disk.
+    pub const fn directory_id(&self) -> DirectoryId {
+        self.id
     }
 
     /// Whether this start created the directory, so that it cannot contain replicas.

@@ -1,5 +1,6 @@
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
 
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
@@ -688,4 +689,20 @@ fn admission_of_writes_needs_no_disk_access() {
         dir.before_write().unwrap();
     }
     assert_eq!((disk.syncs(), disk.writes()), (syncs, writes));
+}
+
+/// Tasks that serve all directories ask for the id, and must not hang with one disk.
+#[test]
+fn id_is_known_while_the_properties_are_written() {
+    let disk = SimDisk::new(1);
+    let dir = open(&disk).unwrap();
+    let (asked, (sender, answers)) = (Arc::clone(&dir), mpsc::channel());
+    disk.during_write(move || {
+        let (dir, (answer, answered)) = (Arc::clone(&asked), mpsc::channel());
+        std::thread::spawn(move || answer.send(dir.directory_id()));
+        sender.send(answered.recv_timeout(Duration::from_secs(30))).unwrap();
+    });
+    dir.add_mark(7).unwrap();
+    disk.clear_hook();
+    assert_eq!(answers.try_recv(), Ok(Ok(dir.directory_id())));
 }
