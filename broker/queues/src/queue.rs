@@ -97,10 +97,16 @@ enum Location {
     Asked,
     /// `None` if no record is recent enough.
     Found(Option<Offset>),
-    /// The records from this offset on were replaced, and the batch before it is not compared yet.
-    Lowered(Offset),
-    /// The batch before this offset is being read.
-    Comparing(Offset),
+    /// The records from `end` on were replaced. The next read goes `step` offsets further back.
+    Lowered {
+        end: Offset,
+        step: i64,
+    },
+    /// That read is under way.
+    Comparing {
+        end: Offset,
+        step: i64,
+    },
     /// The scan holds up to this offset.
     Compared(Offset),
 }

@@ -210,15 +210,17 @@ impl Queue {
         };
         // An unclean election or a lost disk may have replaced records that were scanned.
         let scanned = Scanned::of(opened, first);
-        let end = match *location {
-            Location::Comparing(_) => return,
-            Location::Lowered(end) | Location::Compared(end) => end,
-            _ => scanned.local_end(context.logs, at, log),
+        let (end, step) = match *location {
+            Location::Comparing { .. } => return,
+            Location::Lowered { end, step } => (end, step),
+            Location::Compared(end) => (end, 1),
+            _ => (scanned.local_end(context.logs, at, log), 1),
         };
         if *location != Location::Compared(end) && scanned.needs_store(end, log) {
-            *location = Location::Comparing(end);
+            let step = step.min(end.since(log.log_start));
+            *location = Location::Comparing { end, step };
             let read =
-                Read { from: end.plus(-1), bytes_max: 1, isolation: Isolation::ReadUncommitted };
+                Read { from: end.plus(-step), bytes_max: 1, isolation: Isolation::ReadUncommitted };
             return self.effects.push(Effect::Read(tracked.id, read));
         }
         match SharePartition::open(tracked.id, opened, end, log, self.random.u64(..), context) {
@@ -242,24 +244,30 @@ impl Queue {
 }
 
 impl Location {
-    /// Takes the batch that was read for a comparison. Damage, and a store that keeps failing, end the open.
+    /// Takes the batch that was read for a comparison. The step doubles after a replaced batch, and halves after any other
+    /// batch, so the number of reads grows with the logarithm of the replaced records.
+    ///
+    /// Damage just below the replaced records, and a store that keeps failing, end the open.
     pub(super) fn compare(
         &mut self,
         opened: &Opened,
         result: Result<Chunk, ApiError>,
     ) -> Result<(), ApiError> {
-        let Self::Comparing(end) = *self else { return Ok(()) };
+        let Self::Comparing { end, step } = *self else { return Ok(()) };
+        let (offset, nearer) = (end.plus(-step), Self::Lowered { end, step: step / 2 });
         *self = match result.map(|chunk| chunk.first) {
-            Ok(Some((_, epoch))) if Scanned::of(opened, end).has(end.plus(-1), epoch) => {
-                Self::Compared(end)
+            Ok(Some((base, epoch))) if !Scanned::of(opened, end).has(offset, epoch) => {
+                Self::Lowered { end: base.min(offset), step: step.saturating_mul(2) }
             }
-            Ok(Some((base, _))) => Self::Lowered(base.min(end.plus(-1))),
+            Ok(Some(_)) if step == 1 => Self::Compared(end),
+            Ok(Some(_)) => nearer,
+            Err(error) if error.code == ErrorCode::Corrupt && step > 1 => nearer,
             Err(error)
                 if !matches!(error.code, ErrorCode::TimedOut | ErrorCode::OffsetOutOfRange) =>
             {
                 return Err(error);
             }
-            _ => Self::Lowered(end),
+            _ => Self::Lowered { end, step },
         };
         Ok(())
     }

@@ -34,6 +34,8 @@ pub struct Log {
     pub local_start: i64,
     /// The error of each read from the store.
     pub store_error: Option<ErrorCode>,
+    /// Reads from the offsets below it find damage.
+    pub damaged_end: i64,
     batches: Vec<Batch>,
 }
 
@@ -51,6 +53,7 @@ impl Log {
             start: 0,
             local_start: 0,
             store_error: None,
+            damaged_end: 0,
             batches: Vec::new(),
         }
     }
@@ -106,6 +109,9 @@ impl Log {
     pub fn read(&self, Read { from, bytes_max, .. }: Read) -> Result<Chunk, ApiError> {
         if from.get() < self.start {
             return Err(ApiError::new(ErrorCode::OffsetOutOfRange, "retention has removed it"));
+        }
+        if from.get() < self.damaged_end {
+            return Err(ApiError::new(ErrorCode::Corrupt, "the object is damaged"));
         }
         if let Some(code) = self.store_error.filter(|_| from.get() < self.local_start) {
             return Err(ApiError::new(code, "the store fails"));

@@ -61,6 +61,26 @@ fn replaced_records_are_found_in_the_store() {
 }
 
 #[test]
+fn many_replaced_batches_need_few_reads() {
+    for damaged_end in [0, 299] {
+        let mut script = Script::new();
+        (0..1_000).for_each(|_| script.append(1));
+        for _ in 0..10 {
+            let receipts = take_all(&mut script);
+            script.accept(&receipts);
+        }
+        script.log.lose_tail(700);
+        (script.log.epoch, script.log.unclean_epoch) = (LeaderEpoch::new(1), LeaderEpoch::new(1));
+        (0..700).for_each(|_| script.append(1));
+        (script.log.local_start, script.log.damaged_end) = (1_000, damaged_end);
+        (script.queue, script.reads) = (Queue::new(GROUP.to_owned(), 1), Vec::new());
+        assert_eq!(offsets(&take_all(&mut script)), (300..400).collect::<Vec<_>>());
+        assert!(script.reads.len() < 50, "{:?}", script.reads);
+        assert!(script.reads.iter().any(|from| from.get() < 299), "no read has gone too far");
+    }
+}
+
+#[test]
 fn open_without_an_unclean_election_needs_no_store() {
     let mut script = Script::new();
     script.append(2);
