@@ -23,7 +23,7 @@ mod tests;
 mod uploads;
 
 pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog};
-pub(crate) use driver::{TieringOptions, retain, sweep_store, upload, write_catalogs};
+pub(crate) use driver::{TieringOptions, retain, survey, sweep_store, upload, write_catalogs};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
 pub(crate) use report::{StoreState, TieringReport};

@@ -9,7 +9,9 @@ use super::error::StartError;
 use super::listening::Listening;
 use super::parts::Parts;
 use crate::config::Text;
-use crate::tiering::{TieringOptions, TieringReport, retain, sweep_store, upload, write_catalogs};
+use crate::tiering::{
+    TieringOptions, TieringReport, retain, survey, sweep_store, upload, write_catalogs,
+};
 
 /// The store with its cache; `None` without `tiering.url`. Checks the settings and their files, and sends no request: a
 /// broker starts while the store is down.
@@ -57,8 +59,10 @@ impl Parts {
             report: Arc::default(),
         };
         let (written, to_sweep) = watch::channel(None);
-        self.spawn("uploads", upload(options.clone()));
-        self.spawn("remote retention", retain(options.clone()));
+        let (led, surveys) = watch::channel(Vec::new());
+        self.spawn("survey of tiered partitions", survey(options.clone(), led));
+        self.spawn("uploads", upload(options.clone(), surveys.clone()));
+        self.spawn("remote retention", retain(options.clone(), surveys));
         self.spawn("catalogs", write_catalogs(options.clone(), written));
         self.spawn("sweep", sweep_store(options.clone(), to_sweep));
         options.report

@@ -5,6 +5,7 @@ mod controller;
 mod directory_reads;
 mod options;
 mod retention;
+mod survey;
 mod uploader;
 
 #[cfg(test)]
@@ -12,4 +13,5 @@ pub(super) use backlog_sizes::BacklogSizes;
 pub(crate) use controller::{sweep_store, write_catalogs};
 pub(crate) use options::TieringOptions;
 pub(crate) use retention::retain;
+pub(crate) use survey::survey;
 pub(crate) use uploader::upload;

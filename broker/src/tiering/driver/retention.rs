@@ -4,23 +4,24 @@ use std::collections::BTreeMap;
 
 use thalweg_foundation::MutexExt;
 use thalweg_remote::{Chain, Objects, Oldest};
+use tokio::sync::watch;
 
 use super::directory_reads::DirectoryReads;
 use super::options::TieringOptions;
+use super::survey::next_survey;
 use crate::base::{FutureSet, Monotonic};
 use crate::cluster::ControllerRequest;
 use crate::metrics::amount;
-use crate::tiering::led::{Led, led_partitions};
+use crate::tiering::led::Led;
 use crate::tiering::log_starts::{LogStarts, RetentionFacts};
 
 /// A broker that has just started needs the lists of all its partitions, and must leave requests to readers.
 const READS_MAX: usize = 8;
 
 /// Runs until it is cancelled.
-pub(crate) async fn retain(options: TieringOptions) {
+pub(crate) async fn retain(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
     let interval = options.config.storage.retention_check_interval_ms.duration();
-    let (mut ticks, mut reading) =
-        (options.ticks(), FutureSet::<(Chain, Option<Oldest>)>::default());
+    let mut reading = FutureSet::<(Chain, Option<Oldest>)>::default();
     let (mut starts, mut next_round) = (LogStarts::default(), Monotonic::ZERO);
     // Only the newest chain of each partition.
     let mut unread = BTreeMap::new();
@@ -31,14 +32,13 @@ pub(crate) async fn retain(options: TieringOptions) {
         {
             reading.push(read(options.objects.as_ref(), chain));
         }
-        let image = tokio::select! {
-            image = ticks.next() => image,
+        let mut led = tokio::select! {
+            led = next_survey(&mut surveys) => led,
             Some((chain, oldest)) = reading.next() => {
                 starts.list_read(&chain, oldest);
                 continue;
             }
         };
-        let mut led = led_partitions(&options.table, &image);
         starts.observe(&led);
         show_sizes(&options, &starts, &led);
         let limits: BTreeMap<_, _> =

@@ -1,19 +1,20 @@
 //! Executes the steps of [`Uploads`], and reports whether this broker can use the store.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 use thalweg_remote::Objects;
 use thalweg_storage::object::{BuiltObject, ObjectList};
+use tokio::sync::watch;
 
 use super::backlog_sizes::BacklogSizes;
 use super::options::TieringOptions;
+use super::survey::next_survey;
 use crate::base::{FutureSet, run_blocking};
-use crate::cluster::{ControllerRequest, Image, Ownership, StoreProblem};
+use crate::cluster::{ControllerRequest, Ownership, StoreProblem};
 use crate::metrics::amount;
 use crate::tiering::catalogs::find_ownership;
-use crate::tiering::led::led_partitions;
+use crate::tiering::led::Led;
 use crate::tiering::report::StoreState;
 use crate::tiering::uploads::{Job, UploadFacts, UploadOptions, UploadStep, Uploads};
 
@@ -30,14 +31,14 @@ enum Done {
 }
 
 /// Runs until it is cancelled. Without a store, it only measures the backlog and reports that.
-pub(crate) async fn upload(options: TieringOptions) {
+pub(crate) async fn upload(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
     let mut uploads = Uploads::new(UploadOptions::of(&options.config));
-    let (mut ticks, mut running) = (options.ticks(), FutureSet::<Done>::default());
+    let mut running = FutureSet::<Done>::default();
     let mut sizes = BacklogSizes::new(UploadFacts::of);
     options.metrics.upload_delay.set(options.config.tiering.upload_delay_ms.duration());
     loop {
         tokio::select! {
-            image = ticks.next() => observe(&options, image, &mut sizes, &mut uploads).await,
+            led = next_survey(&mut surveys) => observe(&options, led, &mut sizes, &mut uploads).await,
             Some(done) = running.next() => {
                 let now = options.clock.now();
                 match done {
@@ -57,15 +58,15 @@ pub(crate) async fn upload(options: TieringOptions) {
 
 async fn observe(
     options: &TieringOptions,
-    image: Arc<Image>,
+    led: Vec<Led>,
     sizes: &mut BacklogSizes,
     uploads: &mut Uploads,
 ) {
+    let image = options.metadata.image();
     let (metrics, claim) = (&options.metrics, image.tiering().claim());
     metrics.awaiting_topics.set(amount(claim.awaiting.len() as u64));
     let age_ms = claim.written.map_or(0, |catalog| options.clock.wall().since(catalog.time));
     metrics.catalog_age.set(amount(u64::try_from(age_ms / 1_000).unwrap_or(0)));
-    let led = led_partitions(&options.table, &image);
     let facts = sizes.facts(led).await;
     let now = options.clock.now();
     uploads.observe(facts, now);
