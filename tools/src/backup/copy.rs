@@ -17,6 +17,7 @@
 //! for those records may have expired since.
 
 use std::fmt;
+use std::ops::Range;
 
 use bytes::Bytes;
 use thalweg_client::{
@@ -168,7 +169,9 @@ impl Run<'_> {
         if former.log_end <= start {
             return Ok(None);
         }
-        if end < former.log_end || self.has_diverged(source, former.last_epoch, former.log_end)? {
+        if end < former.log_end
+            || self.has_diverged(source, former.last_epoch, former.log_end, end)?
+        {
             if self.prunes {
                 return Ok(None);
             }
@@ -215,7 +218,7 @@ impl Run<'_> {
             let continues = copy.segments.is_empty() || segment.base_offset == copy.log_end;
             if !continues
                 || end < segment.end_offset
-                || self.has_diverged(source, last_epoch, segment.end_offset)?
+                || self.has_diverged(source, last_epoch, segment.end_offset, end)?
                 || !is_usable(read_segment(self.folder, source.at(), &segment, |_| Ok(())))?
             {
                 break;
@@ -227,27 +230,49 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Whether a copied batch, which has this epoch and ends at `end`, was truncated in the log.
-    fn has_diverged(&self, source: &Source<'_>, epoch: i32, end: i64) -> Result<bool, Failure> {
+    /// Whether a copied batch, which has this epoch and ends at `end`, may have been truncated in the log.
+    fn has_diverged(
+        &self,
+        source: &Source<'_>,
+        epoch: i32,
+        end: i64,
+        log_end: i64,
+    ) -> Result<bool, Failure> {
         let epoch = LeaderEpoch::new(epoch);
         if epoch == LeaderEpoch::UNCHECKED {
             return Ok(false);
         }
         if source.topic.is_tiered() {
             // The leader knows no epochs below its local start, but the batches in the store have them.
-            return Ok(self.epoch_at(source, end - 1)?.is_some_and(|found| found != epoch));
+            return self.lacks_epoch(source, epoch, end - 1..log_end);
         }
         let (topic, partition) = (source.topic.name.as_str(), source.described.partition);
         let found = self.runtime.block_on(self.admin.epoch_end(topic, partition, epoch))?;
         Ok(found.is_none_or(|found| found.epoch != epoch || found.end.get() < end))
     }
 
-    /// The leader epoch of the batch with this offset; `None` if the batch was deleted, or is damaged.
-    fn epoch_at(&self, source: &Source<'_>, offset: i64) -> Result<Option<LeaderEpoch>, Failure> {
-        let from = source.position(offset, LeaderEpoch::UNCHECKED);
-        let read = self.admin.read_batches(source.topic.name.as_str(), from, 1);
-        let StoredBatches::Read(batches) = self.runtime.block_on(read)? else { return Ok(None) };
-        Ok(BatchReader::new(batches).next().and_then(Result::ok).map(|it| it.header.leader_epoch))
+    /// Whether the first intact batch among `offsets` is missing, or has another epoch. One leader writes all records of an
+    /// epoch, so a later batch of the same epoch vouches for a damaged batch.
+    fn lacks_epoch(
+        &self,
+        source: &Source<'_>,
+        epoch: LeaderEpoch,
+        mut offsets: Range<i64>,
+    ) -> Result<bool, Failure> {
+        while !offsets.is_empty() {
+            let from = source.position(offsets.start, LeaderEpoch::UNCHECKED);
+            let read = self.admin.read_batches(source.topic.name.as_str(), from, 1);
+            match self.runtime.block_on(read)? {
+                StoredBatches::Read(batches) => {
+                    let first = BatchReader::new(batches).next().and_then(Result::ok);
+                    return Ok(first.is_none_or(|batch| batch.header.leader_epoch != epoch));
+                }
+                // The copy notices the deletion, and begins again.
+                StoredBatches::Gone => return Ok(false),
+                StoredBatches::Damaged { next } => offsets.start = next.get(),
+            }
+        }
+        Ok(true)
     }
 
     /// Adds batches to `copy` until it reaches `end`.

@@ -110,6 +110,35 @@ fn update_continues_below_the_local_start() {
     assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\nthree\nfour\nfive\n");
 }
 
+/// Flips a bit of this value in the store, and empties the broker's cache.
+fn damage(site: &mut Site, data: &str, value: &str) {
+    assert_eq!(site.broker.stop(), 0);
+    let topics = fs::read_dir(site.path("store")).unwrap().map(|it| it.unwrap().path());
+    let objects = topics.filter_map(|topic| fs::read_dir(topic.join("0")).ok()).flatten();
+    for path in objects.map(|it| it.unwrap().path()) {
+        let mut bytes = fs::read(&path).unwrap();
+        if let Some(position) = bytes.windows(value.len()).position(|it| it == value.as_bytes()) {
+            bytes[position] ^= 1;
+            fs::write(&path, bytes).unwrap();
+        }
+    }
+    site.broker = start(site, data, "store");
+    let found = site.run("remote verify events --records").failed(1, &[]).stdout;
+    assert!(found.contains("cannot be read"), "{found}");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn later_batch_of_its_epoch_vouches_for_a_damaged_batch() {
+    let mut site = started();
+    create(&site, "");
+    move_to_store(&|it| site.run(it), 3);
+    site.produce("events", "four\n");
+    damage(&mut site, "tiered", "three");
+    create(&site, "");
+    assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\nthree\nfour\n");
+}
+
 #[test]
 #[ignore = "slow: runs real processes"]
 fn other_history_in_the_store_is_noticed() {
@@ -132,6 +161,10 @@ fn other_history_in_the_store_is_noticed() {
     site.produce("events", "four\nfive\n");
     move_to_store(&|it| site.run(it), 5);
     site.run("backup create backup").failed(1, &["events:0", "the cluster has lost"]);
+
+    // Damage hides the epoch of the batch that has replaced the backup's last batch.
+    damage(&mut site, "older", "four");
+    site.run("backup create backup --skip-damaged").failed(1, &["the cluster has lost"]);
 }
 
 #[test]
