@@ -38,13 +38,13 @@ pub(crate) async fn find_offset(
     let Some(chain) = head.and_then(|head| Chain::of(partition.at(), &head)) else {
         return Ok(local);
     };
-    partition.check_leads(LeaderEpoch::UNCHECKED)?;
-    let objects = require(cache, partition)?.objects();
+    let leader_epoch = partition.check_leads(LeaderEpoch::UNCHECKED)?;
+    let cache = require(cache, partition)?;
     let lookup = async {
         if query == OffsetQuery::MaxTimestamp {
-            objects.max_timestamp(&chain).await
+            cache.max_timestamp(&chain, leader_epoch).await
         } else {
-            objects.offset_at_time(&chain, time, consumer).await
+            cache.offset_at_time(&chain, leader_epoch, time, consumer).await
         }
     };
     let late =

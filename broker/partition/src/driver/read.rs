@@ -253,6 +253,8 @@ impl Partition {
             leader_epoch: self.epoch_at(offset),
             next_epoch: self.reader.latest_epoch().is_none().then_some(current),
         };
+        // The log start of a tiered partition rises before its records leave the disk.
+        let offsets = self.log_start()..below;
         let found = match query {
             OffsetQuery::Earliest => return Ok(end(self.log_start())),
             OffsetQuery::LocalStart => {
@@ -273,10 +275,10 @@ impl Partition {
                 return Ok(end(self.reader.log_end()));
             }
             OffsetQuery::Latest => return Ok(end(below)),
-            OffsetQuery::MaxTimestamp => self.reader.max_timestamp(below),
-            OffsetQuery::AtOrAfter(time) => self.reader.offset_at_time(time, below),
+            OffsetQuery::MaxTimestamp => self.reader.max_timestamp(offsets),
+            OffsetQuery::AtOrAfter(time) => self.reader.offset_at_time(time, offsets),
             OffsetQuery::RecordAtOrAfter(time) => {
-                self.reader.record_at_time(time, below, isolation)
+                self.reader.record_at_time(time, offsets, isolation)
             }
         };
         if let Err(ReadError::Corrupt { from, .. }) = &found {
@@ -284,14 +286,6 @@ impl Partition {
             drop(self.reader.check_batch(*from));
         }
         let found = found.map_err(|error| self.read_failed(error))?;
-        let log_start = self.log_start().min(high_watermark);
-        if found.is_some_and(|found| found.offset < log_start) {
-            // The log start of a tiered partition rises before its records leave the disk. Complete that deletion.
-            if self.reader.local_start() < log_start {
-                self.raise_log_start(Some(log_start))?;
-            }
-            return self.find_offset(query, from, isolation, leader_epoch);
-        }
         // The search skips damaged ranges, and one of them may have the record that it should find.
         let skipped_end = match (query, found) {
             (OffsetQuery::AtOrAfter(_) | OffsetQuery::RecordAtOrAfter(_), Some(found)) => {

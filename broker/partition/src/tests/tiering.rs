@@ -2,15 +2,15 @@
 
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
-use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
 use thalweg_storage::Head;
 use thalweg_storage::object::ObjectRef;
 
-use super::node::Node;
+use super::node::{NOW, Node};
 use super::pair;
 use super::transactions::{ONE, write};
-use crate::Durability;
 use crate::state::alignment::{Alignment, ElectedLog, align};
+use crate::{Durability, OffsetQuery, ReadFrom};
 
 fn head(end: i64) -> Head {
     Head {
@@ -50,6 +50,21 @@ fn disk_keeps_records_until_the_metadata_lets_them_go() {
     assert!(partition.delete_below(Some(before)).is_err(), "the log start is not committed");
     partition.set_head(Some(saved.raised(before)));
     assert_eq!(partition.delete_below(Some(before)).unwrap(), before);
+}
+
+#[test]
+fn lookup_by_time_skips_deleted_records_on_the_disk() {
+    let node = sole_leader(6);
+    let (partition, log_start) = (&node.partition, Offset::new(3));
+    partition.set_head(Some(head(4).raised(log_start)));
+    let (isolation, epoch) = (Isolation::ReadCommitted, LeaderEpoch::UNCHECKED);
+    for query in
+        [OffsetQuery::AtOrAfter(NOW), OffsetQuery::RecordAtOrAfter(NOW), OffsetQuery::MaxTimestamp]
+    {
+        let found = partition.find_offset(query, ReadFrom::Leader, isolation, epoch);
+        assert_eq!(found.unwrap().offset, log_start, "{query:?}");
+    }
+    assert_eq!(partition.reader().local_start(), Offset::ZERO, "a lookup has deleted records");
 }
 
 #[test]

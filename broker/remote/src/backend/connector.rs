@@ -1,10 +1,13 @@
 //! The HTTP client of `object_store`: a pool of connections, and a guard that allows only known hosts. Follows no redirect.
 
+use std::error::Error;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{HOST, HeaderValue, USER_AGENT};
 use hyper::{Response, Uri};
@@ -32,6 +35,9 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(15);
 /// More than the largest batch.
 const BODY_BYTES_MAX: usize = 1 << 31;
 const ERROR_BYTES_MAX: usize = 64 << 10;
+
+/// The memory that a response gets for the length that it announces. A longer body grows as it arrives.
+const ANNOUNCED_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Origin {
@@ -111,8 +117,7 @@ impl Connector {
         let (head, body) =
             response.map_err(|it| origin.failure(Cause::Unreachable, it))?.into_parts();
         let bytes_max = if head.status.is_success() { BODY_BYTES_MAX } else { ERROR_BYTES_MAX };
-        let body =
-            Limited::new(body, bytes_max).collect().await.map(http_body_util::Collected::to_bytes);
+        let body = receive(Limited::new(body, bytes_max)).await;
         if body.is_ok() {
             self.keep(connection);
         }
@@ -168,6 +173,16 @@ impl Connector {
             idle.push(connection);
         }
     }
+}
+
+/// Copies each piece as it arrives, so that the connection reuses its buffer, and the body is in memory only once.
+async fn receive(mut body: Limited<Incoming>) -> Result<Bytes, Box<dyn Error + Send + Sync>> {
+    let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+    let mut bytes = Vec::with_capacity(announced.min(ANNOUNCED_BYTES_MAX));
+    while let Some(frame) = body.frame().await {
+        bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
+    }
+    Ok(bytes.into())
 }
 
 #[async_trait]

@@ -10,16 +10,16 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::FutureExt;
 use thalweg_base::Monotonic;
 use thalweg_base::metrics::{StoreMetrics, amount};
 use thalweg_foundation::MutexExt;
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::object::{Block, BlockEntry, BlockRead, Trailer, partition_folder};
-use thalweg_storage::{LogSlice, Read, ReadError};
+use thalweg_storage::{LogSlice, Read, ReadError, TimedOffset};
 use tokio::time::{Instant, sleep};
 
-use super::ledger::{Claim, Ledger, Lookup, Position, Purpose, Stage};
+use super::early_trailers::EarlyTrailers;
+use super::ledger::{Claim, Ledger, Lookup, Position, Purpose, REQUEST_BYTES_MAX, Stage};
 use super::misses::{Misses, POSITIONS_MAX};
 use crate::objects::{Chain, Objects, RemoteError, check_range};
 use crate::store::{Cause, Operation, Part, Store, StoreClient, StoreError};
@@ -30,6 +30,9 @@ const MEMORY_POLL: Duration = Duration::from_millis(5);
 /// The trailers get this fraction of the memory.
 const TRAILERS_DIVISOR: usize = 8;
 
+/// A run of blocks that one request reads ahead has at most this fraction of the memory.
+const RUN_DIVISOR: u64 = 16;
+
 #[derive(Clone, Copy, Debug)]
 pub struct CacheRead {
     pub chain: Chain,
@@ -39,13 +42,23 @@ pub struct CacheRead {
     pub purpose: Purpose,
 }
 
-impl CacheRead {
-    const fn position(&self) -> Position {
-        Position {
-            partition: self.chain.partition,
-            leader_epoch: self.leader_epoch,
-            offset: self.read.from,
-        }
+/// A reader's need for the block at a position.
+#[derive(Clone, Copy, Debug)]
+struct Demand {
+    chain: Chain,
+    position: Position,
+    purpose: Purpose,
+}
+
+impl Demand {
+    const fn new(
+        chain: Chain,
+        leader_epoch: LeaderEpoch,
+        offset: Offset,
+        purpose: Purpose,
+    ) -> Self {
+        let position = Position { partition: chain.partition, leader_epoch, offset };
+        Self { chain, position, purpose }
     }
 }
 
@@ -59,8 +72,12 @@ pub struct Cache {
 struct Shared {
     client: StoreClient,
     objects: Objects,
+    early_trailers: EarlyTrailers,
     began: Instant,
     state: Mutex<State>,
+    run_bytes_max: u64,
+    /// Held while a run is copied into its blocks, and so is in memory twice. The ledger leaves room for one run.
+    copying: Mutex<()>,
     /// Held by the load that gets memory next. Tokio's mutex serves in order.
     line: tokio::sync::Mutex<()>,
     /// The loads of queues pass this line first, so that their full half never holds up consumers.
@@ -76,10 +93,15 @@ struct State {
 impl Cache {
     pub fn new(client: StoreClient, bytes_max: usize) -> Self {
         let trailer_bytes = bytes_max / TRAILERS_DIVISOR;
-        let ledger = Ledger::new((bytes_max - trailer_bytes) as u64);
+        let run_bytes_max = REQUEST_BYTES_MAX.min(bytes_max as u64 / RUN_DIVISOR);
+        let ledger = Ledger::new((bytes_max - trailer_bytes) as u64 - run_bytes_max);
+        let objects = Objects::new(Arc::new(client.clone()), trailer_bytes);
         let shared = Shared {
-            objects: Objects::new(Arc::new(client.clone()), trailer_bytes),
+            early_trailers: EarlyTrailers::new(client.clone(), objects.clone()),
+            objects,
             client,
+            run_bytes_max,
+            copying: Mutex::default(),
             began: Instant::now(),
             state: Mutex::new(State { ledger, misses: Misses::default() }),
             line: tokio::sync::Mutex::default(),
@@ -105,14 +127,15 @@ impl Cache {
     ) -> Result<Option<Read<LogSlice>>, ReadError> {
         let (shared, from) = (&self.shared, request.read.from);
         check_range(&request.chain, from)?;
-        let block = shared.block_or_wait(request, waker).map_err(|it| it.into_read_error(from))?;
+        let demand = Demand::new(request.chain, request.leader_epoch, from, request.purpose);
+        let block = shared.block_or_wait(&demand, waker).map_err(|it| it.into_read_error(from))?;
         let Some(block) = block else { return Ok(None) };
         shared.count(|metrics| metrics.cache_hits.increment(1));
         let read = block.read(&request.read);
-        let (position, next) = (request.position(), read.as_ref().map_or(from, Read::next));
-        let window = shared.state.locked().ledger.advance(position, next, shared.now());
+        let next = read.as_ref().map_or(from, Read::next);
+        let window = shared.state.locked().ledger.advance(demand.position, next, shared.now());
         if let Some(window) = window {
-            shared.client.spawn(Arc::clone(shared).read_ahead(*request, next, window));
+            shared.client.spawn(Arc::clone(shared).read_ahead(demand, next, window));
         }
         read.map(Some)
     }
@@ -127,13 +150,50 @@ impl Cache {
 
     /// The largest timestamp in the block of `offset`. Never waits: the time is unknown until the trailer is loaded.
     pub fn time_at(&self, chain: &Chain, offset: Offset) -> Option<TimestampMs> {
-        check_range(chain, offset).ok()?;
-        let Some(found) = self.objects().find(chain, offset).now_or_never() else {
-            let (objects, chain) = (self.objects().clone(), *chain);
-            self.shared.client.spawn(async move { drop(objects.find(&chain, offset).await) });
-            return None;
-        };
-        Some(found.ok()?.blocks_from(offset).first()?.largest_timestamp)
+        let trailer = self.shared.early_trailers.get_or_load(*chain, offset)?;
+        Some(trailer.blocks_from(offset).first()?.largest_timestamp)
+    }
+
+    /// The first record with a timestamp of `time` or later; see [`Block::first_at_time`]. The caller sets the deadline.
+    pub async fn offset_at_time(
+        &self,
+        chain: &Chain,
+        leader_epoch: LeaderEpoch,
+        time: TimestampMs,
+        consumer: Option<Isolation>,
+    ) -> Result<Option<TimedOffset>, ReadError> {
+        let block_at = |offset| self.block_at(*chain, leader_epoch, offset);
+        self.objects().offset_at_time(chain, time, consumer, block_at).await
+    }
+
+    /// The record with the largest timestamp, or the first of several. The caller sets the deadline.
+    pub async fn max_timestamp(
+        &self,
+        chain: &Chain,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<Option<TimedOffset>, ReadError> {
+        let block_at = |offset| self.block_at(*chain, leader_epoch, offset);
+        self.objects().max_timestamp(chain, block_at).await
+    }
+
+    /// Waits for a block. It then counts as read in part: a consumer often begins there, but other loads may evict it.
+    async fn block_at(
+        &self,
+        chain: Chain,
+        leader_epoch: LeaderEpoch,
+        offset: Offset,
+    ) -> Result<Arc<Block>, ReadError> {
+        let (shared, demand) =
+            (&self.shared, Demand::new(chain, leader_epoch, offset, Purpose::Consumer));
+        let loaded = poll_fn(|context| {
+            shared
+                .block_or_wait(&demand, context.waker())
+                .transpose()
+                .map_or(Poll::Pending, Poll::Ready)
+        });
+        let block = loaded.await.map_err(|error| error.into_read_error(offset))?;
+        shared.state.locked().ledger.advance(demand.position, offset, shared.now());
+        Ok(block)
     }
 }
 
@@ -150,10 +210,10 @@ impl Shared {
 
     fn block_or_wait(
         self: &Arc<Self>,
-        request: &CacheRead,
+        demand: &Demand,
         waker: &Waker,
     ) -> Result<Option<Arc<Block>>, RemoteError> {
-        let (position, mut state) = (request.position(), self.state.locked());
+        let (position, mut state) = (demand.position, self.state.locked());
         let is_loading = match state.ledger.look_up(position) {
             Lookup::Ready(block) => return Ok(Some(block)),
             Lookup::Loading => true,
@@ -175,29 +235,29 @@ impl Shared {
         displaced.into_iter().for_each(Waker::wake);
         self.count(|metrics| metrics.cache_misses.increment(is_new.into()));
         if is_new && !is_loading {
-            self.client.spawn(Arc::clone(self).serve(*request));
+            self.client.spawn(Arc::clone(self).serve(*demand));
         }
         Ok(None)
     }
 
-    async fn serve(self: Arc<Self>, request: CacheRead) {
-        let position = request.position();
+    async fn serve(self: Arc<Self>, demand: Demand) {
+        let position = demand.position;
         let only = position..position.at(position.offset.next());
-        let trailer = match self.objects.find(&request.chain, position.offset).await {
+        let trailer = match self.objects.find(&demand.chain, position.offset).await {
             Ok(trailer) => trailer,
             Err(error) => return self.fail(only, &error),
         };
         let Some(entry) = trailer.blocks_from(position.offset).first() else {
             return self.fail(only, &RemoteError::lost(&trailer));
         };
-        if self.wait_for_memory(&request, entry).await {
-            self.finish(&request, entry, self.objects.block(&trailer, entry).await);
+        if self.wait_for_memory(&demand, entry).await {
+            self.finish(&demand, entry, self.objects.block(&trailer, entry).await);
         }
     }
 
     /// Returns false if another load serves the reader.
-    async fn wait_for_memory(&self, request: &CacheRead, entry: &BlockEntry) -> bool {
-        let _queue_turn = match request.purpose {
+    async fn wait_for_memory(&self, demand: &Demand, entry: &BlockEntry) -> bool {
+        let _queue_turn = match demand.purpose {
             Purpose::Queue => Some(self.queue_line.lock().await),
             Purpose::Consumer => None,
         };
@@ -205,13 +265,13 @@ impl Shared {
         loop {
             let claim = {
                 let mut state = self.state.locked();
-                if !state.misses.is_waiting(request.position()) {
+                if !state.misses.is_waiting(demand.position) {
                     return false;
                 }
                 state.ledger.claim(
-                    request.position(),
+                    demand.position,
                     entry,
-                    request.purpose,
+                    demand.purpose,
                     Stage::Wanted,
                     self.now(),
                 )
@@ -230,32 +290,30 @@ impl Shared {
     }
 
     /// Starts requests until `window` bytes from the offset `from` on are cached or being loaded.
-    async fn read_ahead(self: Arc<Self>, request: CacheRead, from: Offset, window: u64) {
+    async fn read_ahead(self: Arc<Self>, demand: Demand, from: Offset, window: u64) {
         loop {
-            let due = self.state.locked().ledger.next_ahead(request.position().at(from), window);
-            let Some((offset, bytes)) = due.filter(|(offset, _)| request.chain.contains(*offset))
+            let due = self.state.locked().ledger.next_ahead(demand.position.at(from), window);
+            let Some((offset, bytes)) = due.filter(|(offset, _)| demand.chain.contains(*offset))
             else {
                 return;
             };
             // The reader will get the error when it arrives there.
-            let Ok(trailer) = self.objects.find(&request.chain, offset).await else { return };
-            let run = self.claim_run(&request, trailer.blocks_from(offset), bytes);
+            let Ok(trailer) = self.objects.find(&demand.chain, offset).await else { return };
+            // Otherwise the requests would pause at the end of each object.
+            self.early_trailers.get_or_load(demand.chain, trailer.object.name.end);
+            let bytes = bytes.min(self.run_bytes_max);
+            let run = self.claim_run(&demand, trailer.blocks_from(offset), bytes);
             if run.is_empty() {
                 return;
             }
-            self.client.spawn(Arc::clone(&self).load_run(request, trailer, run));
+            self.client.spawn(Arc::clone(&self).load_run(demand, trailer, run));
         }
     }
 
     /// Claims the first blocks, for one request of about `bytes`. Takes no memory for which a load waits.
-    fn claim_run(
-        &self,
-        request: &CacheRead,
-        entries: &[BlockEntry],
-        bytes: u64,
-    ) -> Vec<BlockEntry> {
+    fn claim_run(&self, demand: &Demand, entries: &[BlockEntry], bytes: u64) -> Vec<BlockEntry> {
         let is_queue_waiting =
-            request.purpose == Purpose::Queue && self.queue_line.try_lock().is_err();
+            demand.purpose == Purpose::Queue && self.queue_line.try_lock().is_err();
         let (Ok(_turn), false, Some(first)) =
             (self.line.try_lock(), is_queue_waiting, entries.first())
         else {
@@ -264,7 +322,7 @@ impl Shared {
         let (mut state, now) = (self.state.locked(), self.now());
         let is_claimed = |entry: &&BlockEntry| {
             (*entry == first || entry.range.end - first.range.start <= bytes)
-                && state.ledger.claim(request.position(), entry, request.purpose, Stage::Ahead, now)
+                && state.ledger.claim(demand.position, entry, demand.purpose, Stage::Ahead, now)
                     == Claim::Granted
         };
         entries.iter().take_while(is_claimed).cloned().collect()
@@ -272,41 +330,59 @@ impl Shared {
 
     async fn load_run(
         self: Arc<Self>,
-        request: CacheRead,
+        demand: Demand,
         trailer: Arc<Trailer>,
         run: Vec<BlockEntry>,
     ) {
-        let (Some(first), Some(last)) = (run.first(), run.last()) else { return };
-        let key = trailer.object.name.key(trailer.partition);
-        let mut rest =
-            match self.client.get(&key, Part::Range(first.range.start..last.range.end)).await {
-                Ok(content) => content.bytes,
-                Err(error) if matches!(error.cause, Cause::Missing | Cause::Short) => Bytes::new(),
-                Err(error) => {
-                    for entry in &run {
-                        self.finish(&request, entry, Err(error.clone().into()));
-                    }
-                    return;
+        let mut blocks = match self.intact_blocks(&trailer, &run).await {
+            Ok(blocks) => blocks.into_iter(),
+            Err(error) => {
+                for entry in &run {
+                    self.finish(&demand, entry, Err(error.clone().into()));
                 }
-            };
+                return;
+            }
+        };
         for entry in &run {
-            let length = usize::try_from(entry.bytes()).unwrap_or(usize::MAX).min(rest.len());
-            // Copy the bytes, so that a slow reader of one block does not hold the whole run.
-            let block =
-                match Block::new(&trailer, entry, Bytes::copy_from_slice(&rest.split_to(length))) {
-                    Ok(block) => Ok(block),
-                    Err(_) => self.objects.block(&trailer, entry).await,
-                };
-            self.finish(&request, entry, block);
+            let block = match blocks.next().flatten() {
+                Some(block) => Ok(block),
+                None => self.objects.block(&trailer, entry).await,
+            };
+            self.finish(&demand, entry, block);
         }
     }
 
-    fn finish(&self, request: &CacheRead, entry: &BlockEntry, block: Result<Block, RemoteError>) {
-        let (position, now) = (request.position(), self.now());
+    /// Loads a run of several blocks with one request. The caller loads each block that the result lacks.
+    async fn intact_blocks(
+        &self,
+        trailer: &Trailer,
+        run: &[BlockEntry],
+    ) -> Result<Vec<Option<Block>>, StoreError> {
+        let [first, .., last] = run else { return Ok(Vec::new()) };
+        let key = trailer.object.name.key(trailer.partition);
+        let content =
+            match self.client.get(&key, Part::Range(first.range.start..last.range.end)).await {
+                Err(error) if matches!(error.cause, Cause::Missing | Cause::Short) => {
+                    return Ok(Vec::new());
+                }
+                content => content?,
+            };
+        let _copying = self.copying.locked();
+        let mut rest = content.bytes;
+        let block = |entry: &BlockEntry| {
+            let length = usize::try_from(entry.bytes()).unwrap_or(usize::MAX).min(rest.len());
+            // Copy the bytes, so that a slow reader of one block does not hold the whole run.
+            Block::new(trailer, entry, Bytes::copy_from_slice(&rest.split_to(length))).ok()
+        };
+        Ok(run.iter().map(block).collect())
+    }
+
+    fn finish(&self, demand: &Demand, entry: &BlockEntry, block: Result<Block, RemoteError>) {
+        let (position, now) = (demand.position, self.now());
         let positions = position.at(entry.offsets.start)..position.at(entry.offsets.end);
         if let Err(error) = &block {
             self.report(error);
-        } else if request.purpose == Purpose::Queue {
+        } else if demand.purpose == Purpose::Queue {
             self.count(|metrics| metrics.queue_read_bytes.increment(entry.bytes()));
         }
         let mut state = self.state.locked();

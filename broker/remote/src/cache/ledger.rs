@@ -28,9 +28,10 @@ const WAKE_TIME: Duration = Duration::from_millis(200);
 /// A smaller block counts with this size, which bounds the number of blocks.
 const CHARGE_MIN: u64 = 64 << 10;
 
-/// Read-ahead grows to this number of requests, of at most `REQUEST_BYTES_MAX` each.
-const REQUESTS_AHEAD: u64 = 4;
-const REQUEST_BYTES_MAX: u64 = 8 << 20;
+/// Read-ahead grows to this number of requests, of at most `REQUEST_BYTES_MAX` each. The blocks of two of them are usually
+/// loaded and wait for their reader, so four requests are in flight.
+const REQUESTS_AHEAD: u64 = 6;
+pub(super) const REQUEST_BYTES_MAX: u64 = 8 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
@@ -137,7 +138,7 @@ impl Ledger {
         if slot.stage == Stage::Begun || slot.window > 0 {
             return None;
         }
-        let window_max = (REQUESTS_AHEAD * REQUEST_BYTES_MAX).min(self.bytes_max / 3);
+        let window_max = (REQUESTS_AHEAD * REQUEST_BYTES_MAX).min(self.bytes_max / 2);
         slot.window = (2 * previous).min(window_max).max(slot.charge);
         Some(slot.window)
     }

@@ -95,8 +95,9 @@ impl Loader {
         entry: &BlockEntry,
     ) -> Result<Block, RemoteError> {
         let key = trailer.object.name.key(trailer.partition);
-        // Copy the bytes, so that the block holds no more memory than its size.
-        let check = |bytes: Bytes| Block::new(trailer, entry, Bytes::copy_from_slice(&bytes));
+        // The block must hold no more memory than its size. This copies the bytes only if they share their memory.
+        let check =
+            |bytes: Bytes| Block::new(trailer, entry, Vec::from(bytes).into_boxed_slice().into());
         load(&*self.store, key, entry.range.clone(), entry.offsets.clone(), check).await
     }
 

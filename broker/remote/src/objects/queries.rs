@@ -151,19 +151,22 @@ impl Objects {
         load(&**self.store(), name.key(partition), keys.range(), name.end..name.end, check).await
     }
 
-    /// The first record with a timestamp of `time` or later; see [`Block::first_at_time`].
-    pub async fn offset_at_time(
+    pub(crate) async fn offset_at_time<F: Future<Output = Result<Arc<Block>, ReadError>>>(
         &self,
         chain: &Chain,
         time: TimestampMs,
         consumer: Option<Isolation>,
+        block_at: impl Fn(Offset) -> F,
     ) -> Result<Option<TimedOffset>, ReadError> {
-        times::first_at(&self.loader, chain, time, consumer).await
+        times::first_at(&self.loader, chain, time, consumer, block_at).await
     }
 
-    /// The record with the largest timestamp, or the first of several.
-    pub async fn max_timestamp(&self, chain: &Chain) -> Result<Option<TimedOffset>, ReadError> {
-        times::largest(&self.loader, chain).await
+    pub(crate) async fn max_timestamp<F: Future<Output = Result<Arc<Block>, ReadError>>>(
+        &self,
+        chain: &Chain,
+        block_at: impl Fn(Offset) -> F,
+    ) -> Result<Option<TimedOffset>, ReadError> {
+        times::largest(&self.loader, chain, block_at).await
     }
 
     /// The base offsets of the object's batches that may have the key, in rising order. `None` if the object must be scanned,

@@ -1,22 +1,25 @@
 //! Finds remote records by their time, from the lists and one block. Timestamps need not rise.
+//!
+//! The caller provides the blocks: `block_at` returns the block with an offset, which lies within the chain.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use thalweg_protocol::{Isolation, Offset, TimestampMs};
-use thalweg_storage::object::{BlockEntry, ListEntry, Trailer};
+use thalweg_storage::object::{Block, BlockEntry, ListEntry};
 use thalweg_storage::{ReadError, TimedOffset};
 
 use super::error::RemoteError;
 use super::loader::Loader;
 use super::walk::{Chain, Walk};
 
-pub(super) async fn first_at(
+pub(super) async fn first_at<F: Future<Output = Result<Arc<Block>, ReadError>>>(
     loader: &Loader,
     chain: &Chain,
     time: TimestampMs,
     consumer: Option<Isolation>,
+    block_at: impl Fn(Offset) -> F,
 ) -> Result<Option<TimedOffset>, ReadError> {
     let from = chain.log_start;
     let failed = |error: RemoteError| error.into_read_error(from);
@@ -27,7 +30,7 @@ pub(super) async fn first_at(
             if entry.largest_timestamp < time {
                 continue;
             }
-            let block = loader.block(&trailer, entry).await.map_err(failed)?;
+            let block = block_at(entry.offsets.start.max(from)).await?;
             if let Some(found) = block.first_at_time(from, time, consumer)? {
                 return Ok(Some(found));
             }
@@ -39,7 +42,7 @@ pub(super) async fn first_at(
 /// A range of offsets that may have the largest timestamp.
 enum Candidate {
     Objects(ListEntry),
-    Block(Arc<Trailer>, BlockEntry),
+    Block(BlockEntry),
     Record(TimedOffset),
 }
 
@@ -48,7 +51,7 @@ impl Candidate {
     fn rank(&self) -> (TimestampMs, Reverse<Offset>) {
         match self {
             Self::Objects(entry) => (entry.largest_timestamp, Reverse(entry.first)),
-            Self::Block(_, entry) => (entry.largest_timestamp, Reverse(entry.offsets.start)),
+            Self::Block(entry) => (entry.largest_timestamp, Reverse(entry.offsets.start)),
             Self::Record(record) => (record.timestamp, Reverse(record.offset)),
         }
     }
@@ -56,9 +59,10 @@ impl Candidate {
 
 /// Refines the best candidate until it is a record. The time of a range is only a bound, because it may belong to a record
 /// below the log start.
-pub(super) async fn largest(
+pub(super) async fn largest<F: Future<Output = Result<Arc<Block>, ReadError>>>(
     loader: &Loader,
     chain: &Chain,
+    block_at: impl Fn(Offset) -> F,
 ) -> Result<Option<TimedOffset>, ReadError> {
     let from = chain.log_start;
     let failed = |error: RemoteError| error.into_read_error(from);
@@ -74,12 +78,11 @@ pub(super) async fn largest(
             }
             Candidate::Objects(entry) => {
                 let trailer = loader.trailer(chain.partition, entry.last).await.map_err(failed)?;
-                let block =
-                    |entry: &BlockEntry| Candidate::Block(Arc::clone(&trailer), entry.clone());
-                candidates.extend(trailer.blocks_from(from).iter().map(block).map(ranked));
+                let blocks = trailer.blocks_from(from).iter().cloned();
+                candidates.extend(blocks.map(Candidate::Block).map(ranked));
             }
-            Candidate::Block(trailer, entry) => {
-                let block = loader.block(&trailer, &entry).await.map_err(failed)?;
+            Candidate::Block(entry) => {
+                let block = block_at(entry.offsets.start.max(from)).await?;
                 candidates.extend(block.max_timestamp(from)?.map(Candidate::Record).map(ranked));
             }
             Candidate::Record(record) => return Ok(Some(record)),

@@ -1,6 +1,5 @@
 //! The cache on a simulated clock. Each block counts as 64 KiB.
 
-use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
@@ -8,10 +7,10 @@ use futures_util::future::join_all;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset};
 use thalweg_storage::{LogSlice, Read, ReadError};
 use tokio::runtime::Handle;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::fixture::{Fixture, next_good, read_from};
-use crate::{Cache, CacheRead, Chain, Patience, Purpose, StoreClient};
+use super::fixture::{Fixture, NOW, next_good, read_from};
+use crate::{Cache, CacheRead, Chain, Purpose};
 
 const BLOCK: usize = 64 << 10;
 
@@ -29,13 +28,8 @@ impl Bench {
         let batch_bytes = usize::try_from(fixture.log.reader().bytes_on_disk()).unwrap() / 100;
         fixture.upload(25 * batch_bytes + batch_bytes / 2, 1).unwrap();
         fixture.store.set_delay(Duration::from_millis(30));
-        let store = Arc::new(fixture.store.clone());
-        let client = StoreClient::on(Handle::current(), store, Patience::default(), None);
-        Self {
-            chain: fixture.chain(0),
-            fixture,
-            cache: Cache::new(client, blocks * BLOCK * 8 / 7 + 8),
-        }
+        let cache = fixture.cache(blocks * BLOCK * 16 / 13 + 16);
+        Self { chain: fixture.chain(0), fixture, cache }
     }
 
     fn request(&self, from: i64, purpose: Purpose) -> CacheRead {
@@ -90,6 +84,56 @@ async fn reading_ahead_saves_requests() {
         assert_eq!(bench.read(from).await.unwrap().next().get(), from + 2);
     }
     assert!(bench.fixture.store.counts().gets - before < 25);
+}
+
+#[tokio::test(start_paused = true)]
+async fn next_trailer_is_loaded_before_it_is_needed() {
+    let bench = Bench::new(8);
+    let next_object = bench.fixture.built[1].object.name.first;
+    bench.read(0).await.unwrap();
+    sleep(Duration::from_secs(1)).await;
+    assert!(bench.cache.time_at(&bench.chain, next_object).is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn lookups_by_time_stay_within_the_limit() {
+    let (bench, epoch) = (Bench::new(1), LeaderEpoch::FIRST);
+    let look_up = |ms| bench.cache.offset_at_time(&bench.chain, epoch, NOW.plus(ms), None);
+    let response = bench.read(0).await.unwrap();
+    assert!(timeout(Duration::from_mins(1), look_up(50)).await.is_err(), "no memory is free");
+    drop(response);
+    assert!(look_up(50).await.unwrap().is_some());
+    // The block of a lookup does not wait for a reader.
+    let began = Instant::now();
+    assert!(bench.cache.max_timestamp(&bench.chain, epoch).await.unwrap().is_some());
+    assert!(began.elapsed() < Duration::from_secs(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn refreshes_of_a_time_share_one_load() {
+    let bench = Bench::new(8);
+    bench.fixture.store.set_hanging(true);
+    let refresh = async || {
+        assert_eq!(bench.cache.time_at(&bench.chain, Offset::ZERO), None);
+        sleep(Duration::from_secs(1)).await;
+        Handle::current().metrics().num_alive_tasks()
+    };
+    let tasks = refresh().await;
+    assert!(tasks > 0);
+    for _ in 0..5 {
+        assert_eq!(refresh().await, tasks);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn damage_in_a_run_costs_only_its_block() {
+    let bench = Bench::new(64);
+    let built = &bench.fixture.built[0];
+    bench.fixture.flip(0, usize::try_from(built.object.batch_bytes).unwrap() * 21 / 50);
+    for from in (0..50).step_by(2) {
+        let damage = bench.read(from).await.err().and_then(|error| next_good(&error));
+        assert_eq!(damage, (from == 20).then_some(22));
+    }
 }
 
 #[tokio::test(start_paused = true)]

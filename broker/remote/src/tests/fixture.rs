@@ -17,8 +17,9 @@ use thalweg_storage::{
     CheckedBatch, Log, LogDir, LogDirOptions, LogOptions, OpenFiles, Owner, PartitionMetadata,
     ReadError,
 };
+use tokio::runtime::Handle;
 
-use crate::{Chain, Objects, SimStore};
+use crate::{Cache, Chain, Objects, Patience, SimStore, StoreClient};
 
 pub(super) const NOW: TimestampMs = TimestampMs::new(1_700_000_000_000);
 
@@ -152,6 +153,12 @@ impl Fixture {
     pub(super) fn chain(&self, log_start: i64) -> Chain {
         let last = self.built.last().unwrap();
         Chain { partition: last.partition, log_start: Offset::new(log_start), last: last.object }
+    }
+
+    /// A cache on the runtime of the test.
+    pub(super) fn cache(&self, bytes_max: usize) -> Cache {
+        let store = Arc::new(self.store.clone());
+        Cache::new(StoreClient::on(Handle::current(), store, Patience::default(), None), bytes_max)
     }
 
     pub(super) fn key(&self, index: usize) -> String {

@@ -1,6 +1,6 @@
 //! Objects give the same answers as the log from which they were built.
 
-use thalweg_protocol::{ErrorCode, Isolation, Offset};
+use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::object::{BlockRead, ObjectRequest};
 use thalweg_storage::{FileKind, FileName};
@@ -42,28 +42,37 @@ fn reads_have_the_batches_and_aborts_of_the_log() {
     assert!(aborts > 0);
 }
 
-#[test]
-fn times_are_found_as_in_the_log() {
+#[tokio::test]
+async fn times_are_found_as_in_the_log() {
     let fixture = with_transactions();
-    let (chain, reader) = (fixture.chain(0), fixture.log.reader());
-    let end = reader.log_end();
+    let (chain, reader, cache) = (fixture.chain(0), fixture.log.reader(), fixture.cache(1 << 20));
+    let (all, epoch) = (|| Offset::ZERO..reader.log_end(), LeaderEpoch::FIRST);
     for time in (-110..240).map(|ms| NOW.plus(ms)) {
-        let remote =
-            |consumer| now(fixture.objects.offset_at_time(&chain, time, consumer)).unwrap();
-        assert_eq!(remote(None), reader.offset_at_time(time, end).unwrap());
+        let remote = |consumer| cache.offset_at_time(&chain, epoch, time, consumer);
+        assert_eq!(remote(None).await.unwrap(), reader.offset_at_time(time, all()).unwrap());
         for isolation in [Isolation::ReadCommitted, Isolation::ReadUncommitted] {
             assert_eq!(
-                remote(Some(isolation)),
-                reader.record_at_time(time, end, isolation).unwrap()
+                remote(Some(isolation)).await.unwrap(),
+                reader.record_at_time(time, all(), isolation).unwrap()
             );
         }
     }
     assert_eq!(
-        now(fixture.objects.max_timestamp(&chain)).unwrap(),
-        reader.max_timestamp(end).unwrap()
+        cache.max_timestamp(&chain, epoch).await.unwrap(),
+        reader.max_timestamp(all()).unwrap()
     );
-    let first = now(fixture.objects.offset_at_time(&fixture.chain(101), NOW.plus(-500), None));
+    let first = cache.offset_at_time(&fixture.chain(101), epoch, NOW.plus(-500), None).await;
     assert_eq!(first.unwrap().unwrap().offset.get(), 101);
+}
+
+#[test]
+fn built_object_has_little_spare_memory() {
+    let mut fixture = Fixture::new();
+    (0..65).for_each(|_| fixture.append(4_000, None));
+    let reader = fixture.log.reader();
+    let built = fixture.with_request(1 << 20, 200, |it| reader.build_object(&it));
+    let bytes = built.unwrap().unwrap().bytes.try_into_mut().unwrap();
+    assert!(bytes.capacity() < bytes.len() * 5 / 4, "{} for {}", bytes.capacity(), bytes.len());
 }
 
 #[test]

@@ -47,7 +47,7 @@ impl Log {
         let appended =
             self.append_times.end_before(time).filter(|end| *end > self.local_start())?;
         // Keep the records if the search fails. Reads and the scrub report the cause.
-        let younger = self.reader().offset_at_time(time, appended).ok()?;
+        let younger = self.reader().offset_at_time(time, Offset::ZERO..appended).ok()?;
         Some(younger.map_or(appended, |record| record.offset))
     }
 

@@ -22,6 +22,9 @@ use crate::search::Keys;
 /// The bytes that are read from the log at a time.
 const PIECE_BYTES: usize = 1 << 20;
 
+/// The room for a trailer with a long list.
+const TRAILER_BYTES_USUAL: usize = 64 << 10;
+
 /// An object of highly compressed batches ends with the batch that reaches this number of keys: 8 MiB of index.
 const KEYS_MAX: usize = 1 << 20;
 
@@ -75,9 +78,11 @@ impl LogReader {
     ) -> Result<Option<BuiltObject>, ReadError> {
         // Load the list before the reads: retention may remove the aborts of batches that were read.
         let segments = self.shared.segments.load_full();
-        let mut body = Body::new(request);
+        let Range { start, end } = request.offsets;
+        let range_bytes = self.bytes_from(start).saturating_sub(self.bytes_from(end));
+        let mut body = Body::new(request, usize::try_from(range_bytes).unwrap_or(usize::MAX));
         loop {
-            match self.add_piece(&mut body, request.offsets.end) {
+            match self.add_piece(&mut body, end) {
                 Ok(true) => {}
                 Err(error) if body.last.is_none() => return Err(error),
                 // The next object begins at the error, and reports it.
@@ -85,7 +90,7 @@ impl LogReader {
             }
         }
         let Some((_, last)) = body.last else { return Ok(None) };
-        let offsets = request.offsets.start..body.next;
+        let offsets = start..body.next;
         let found = self.find_aborts(&segments, &offsets, true);
         let mut found = found.map_err(|error| self.aborts_unreadable(error))?;
         let doubts = std::mem::take(&mut found.doubts);
@@ -189,10 +194,14 @@ struct Body {
 }
 
 impl Body {
-    fn new(request: &ObjectRequest<'_>) -> Self {
+    /// `range_bytes` is the size of all requested batches.
+    fn new(request: &ObjectRequest<'_>, range_bytes: usize) -> Self {
         let (limits, next) = (request.limits, request.offsets.start);
         let keys = limits.indexes_keys.then(Keys::default);
-        Self { limits, bytes: Vec::new(), blocks: Vec::new(), next, base: next, last: None, keys }
+        // Each growth would copy the whole object. The index needs 8 bytes for a key.
+        let batch_bytes = range_bytes.min(limits.bytes_max);
+        let bytes = Vec::with_capacity(batch_bytes + batch_bytes / 32 + TRAILER_BYTES_USUAL);
+        Self { limits, bytes, blocks: Vec::new(), next, base: next, last: None, keys }
     }
 
     /// Returns false if the object is full without this batch.

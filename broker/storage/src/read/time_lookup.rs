@@ -5,7 +5,7 @@
 //! not older than the requested time.
 
 use std::io;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -27,13 +27,13 @@ pub struct TimedOffset {
 }
 
 impl LogReader {
-    /// The first record or marker below `below` with a timestamp of `time` or later, if any. May block on the disk.
+    /// The first record or marker among `offsets` with a timestamp of `time` or later, if any. May block on the disk.
     pub fn offset_at_time(
         &self,
         time: TimestampMs,
-        below: Offset,
+        offsets: Range<Offset>,
     ) -> Result<Option<TimedOffset>, ReadError> {
-        self.first_at_time(time, below, &|_, _| Ok(true))
+        self.first_at_time(time, offsets, &|_, _| Ok(true))
     }
 
     /// Like [`Self::offset_at_time`], but only among the records that a consumer with this isolation gets. A marker has the
@@ -41,10 +41,10 @@ impl LogReader {
     pub fn record_at_time(
         &self,
         time: TimestampMs,
-        below: Offset,
+        offsets: Range<Offset>,
         isolation: Isolation,
     ) -> Result<Option<TimedOffset>, ReadError> {
-        self.first_at_time(time, below, &|segments, header| {
+        self.first_at_time(time, offsets, &|segments, header| {
             let attributes = header.attributes;
             if attributes.is_control() {
                 return Ok(false);
@@ -61,10 +61,10 @@ impl LogReader {
     fn first_at_time(
         &self,
         time: TimestampMs,
-        below: Offset,
+        offsets: Range<Offset>,
         counts: &dyn Fn(&Segments, &BatchHeader) -> Result<bool, ReadError>,
     ) -> Result<Option<TimedOffset>, ReadError> {
-        let (log_start, log_end) = (self.local_start(), self.log_end());
+        let (log_start, log_end) = (offsets.start.max(self.local_start()), self.log_end());
         let segments = self.segments();
         let candidates = segments.as_slice().iter().enumerate();
         let mut found = None;
@@ -80,7 +80,7 @@ impl LogReader {
         let floor = time_floor(segment, time, end_offset)
             .map_err(|error| ReadError::io("search by time in", &segment.log_path(), error))?;
         let from = floor.max(log_start);
-        let below = below.min(log_end);
+        let below = offsets.end.min(log_end);
         let mut answer = Ok(None);
         let seen = visit(&segments, from, log_end, |segment, found| {
             if found.header.base_offset >= below {
@@ -108,10 +108,10 @@ impl LogReader {
         answer
     }
 
-    /// The record with the largest timestamp, or the first of several; `None` in an empty log. May block on the disk.
-    pub fn max_timestamp(&self, below: Offset) -> Result<Option<TimedOffset>, ReadError> {
-        let (log_start, log_end) = (self.local_start(), self.log_end());
-        let below = below.min(log_end);
+    /// The record with the largest timestamp among `offsets`, or the first of several. May block on the disk.
+    pub fn max_timestamp(&self, offsets: Range<Offset>) -> Result<Option<TimedOffset>, ReadError> {
+        let (log_start, log_end) = (offsets.start.max(self.local_start()), self.log_end());
+        let below = offsets.end.min(log_end);
         let segments = self.segments();
         let first = segments.place_of(log_start).unwrap_or(0);
         let held = segments.as_slice().iter().skip(first);

@@ -321,7 +321,9 @@ fn kafka_records_are_found_by_time() {
         let reader = log.reader();
         for wanted in (0..RECORDS).map(|number| sent(topic, number).timestamp) {
             let expected = (0..RECORDS).find(|it| sent(topic, *it).timestamp >= wanted).unwrap();
-            let found = reader.offset_at_time(TimestampMs::new(wanted), reader.log_end()).unwrap();
+            let found = reader
+                .offset_at_time(TimestampMs::new(wanted), Offset::ZERO..reader.log_end())
+                .unwrap();
             let found = found.map(|it| (it.offset.get(), it.timestamp.get()));
             let expected = (expected, sent(topic, expected).timestamp);
             assert_eq!(found, Some(expected), "{} at {wanted}", topic.name);

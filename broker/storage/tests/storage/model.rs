@@ -359,7 +359,7 @@ impl Bench {
     fn look_up_time(&mut self) {
         let below = self.any_offset().min(self.model.log_end);
         let time = TimestampMs::new(self.random.i64(0..1_100_000));
-        let found = self.reader().offset_at_time(time, below).unwrap();
+        let found = self.reader().offset_at_time(time, Offset::ZERO..below).unwrap();
         let expected = self.records(below).find(|(_, at)| *at >= time);
         assert_eq!(
             found.map(|it| (it.offset, it.timestamp)),
@@ -367,7 +367,7 @@ impl Bench {
             "seed {}: from {time} below {below}",
             self.seed
         );
-        let largest = self.reader().max_timestamp(below).unwrap();
+        let largest = self.reader().max_timestamp(Offset::ZERO..below).unwrap();
         let time = self.records(below).map(|(_, at)| at).max();
         let expected = self.records(below).find(|(_, at)| Some(*at) == time);
         let largest = largest.map(|it| (it.offset, it.timestamp));

@@ -187,8 +187,11 @@ fn open_log(dir: &Arc<LogDir>, at: TopicPartition, length: usize) -> bool {
     }
     let Ok((log, _)) = Log::open_from_state(dir, at, options, &believed, now) else { return false };
     let reader = log.reader();
-    let _ = reader.offset_at_time(TimestampMs::new(1_700_000_000_001), reader.log_end());
-    let _ = reader.max_timestamp(reader.log_end());
+    let _ = reader.offset_at_time(
+        TimestampMs::new(1_700_000_000_001),
+        reader.local_start()..reader.log_end(),
+    );
+    let _ = reader.max_timestamp(reader.local_start()..reader.log_end());
     let _ = reader.epoch_end(LeaderEpoch::new(2));
     let (mut next, mut whole) = (reader.local_start(), true);
     while next < reader.log_end() {

@@ -112,7 +112,8 @@ fn deleted_records_of_the_active_segment_are_freed() {
     assert!(steps > 5, "vacuous: the kept records fitted into the reserve");
     it.assert_holds_only(70);
     assert!(it.bytes_from(30) == kept);
-    assert_eq!(it.reader().offset_at_time(NOW, offset(100)).unwrap().unwrap().offset, offset(30));
+    let found = it.reader().offset_at_time(NOW, offset(0)..offset(100));
+    assert_eq!(found.unwrap().unwrap().offset, offset(30));
 }
 
 #[test]

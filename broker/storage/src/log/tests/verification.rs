@@ -103,7 +103,7 @@ fn one_miss_of_the_page_cache_ends_freshness() {
 fn other_loads_of_pages_end_freshness_too() {
     let loads: [fn(&mut Fixture); 3] = [
         |it| _ = it.reader().checksum_before(offset(2 * BATCHES)).unwrap(),
-        |it| _ = it.reader().offset_at_time(NOW, offset(0)).unwrap(),
+        |it| _ = it.reader().offset_at_time(NOW, offset(0)..offset(0)).unwrap(),
         |it| _ = it.append(1),
     ];
     for (number, load) in loads.into_iter().enumerate() {

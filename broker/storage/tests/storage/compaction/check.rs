@@ -98,7 +98,8 @@ impl World {
                 _ => self.machine.now - self.machine.rng.i64(-100..20_000),
             };
             let expected = found.iter().find(|(_, it)| it.timestamp >= time).map(|(at, _)| *at);
-            let answer = reader.offset_at_time(TimestampMs::new(time), Offset::new(end));
+            let answer =
+                reader.offset_at_time(TimestampMs::new(time), Offset::ZERO..Offset::new(end));
             let answer = answer.map_err(|error| format!("search for {time}: {error}"))?;
             let answer = answer.map(|it| it.offset.get());
             ensure!(answer == expected, "the first at {time} is {answer:?}, not {expected:?}");
