@@ -5,6 +5,7 @@
 #   ROWS='reads history' benches/tiering.sh  only these rows
 #   THALWEG=PATH benches/tiering.sh          this binary instead of a new release build; S3_MOCK names a built mock
 #   PREVIOUS=PATH benches/tiering.sh         an earlier build with the same options, for the row `previous`
+#   STORES=PATH benches/tiering.sh           the store's folder below this path, such as on another disk than the broker's
 #   MIB=100 LENGTH=1s ROUNDS=1 benches/tiering.sh    less of everything: to see whether it works
 #
 #   uploads    producing with uploads to a folder
@@ -79,8 +80,8 @@ start() {
 
 # start_with_folder <brokers> <folder> <setting>...
 start_with_folder() {
-    mkdir -p "$work/$2"
-    start "$1" "tiering.url=file://$work/$2" tiering.interval_ms=100ms storage.retention_check_interval_ms=1s "${@:3}"
+    mkdir -p "$stores/$2"
+    start "$1" "tiering.url=file://$stores/$2" tiering.interval_ms=100ms storage.retention_check_interval_ms=1s "${@:3}"
 }
 
 # Starts an empty mock of S3 and one broker. The mock would end with its input, so that is a pipe which stays open.
@@ -155,7 +156,7 @@ row_uploads() {
         control=$(rate produce --topic plain)
         quietly topic delete plain --yes
         quietly topic create tiered --partitions 4 "${tiered[@]}"
-        await "the first catalog is written" test -d "$work/store/catalog"
+        await "the first catalog is written" test -d "$stores/store/catalog"
         # The broker begins to upload after its next check of the store.
         sleep 0.5
         before=$(metric thalweg_tiering_uploaded_bytes_total)
@@ -164,13 +165,14 @@ row_uploads() {
         note "producing with uploads to a folder, MB/s; control: without tiering" "$result" "$control"
         note "MiB uploaded by the end of that run; control: MiB produced" "$share" "$mib"
         stop
-        rm -rf "$work/store"
+        rm -rf "$stores/store"
     done
 }
 
 cpu_nanoseconds() { cat "/proc/${thalweg_pids[0]}"/task/*/schedstat | awk '{ sum += $1 } END { printf "%.0f\n", sum }'; }
 
-# measure_build <binary of the broker>: adds its idle CPU time, its idle memory and two rates to `figures`.
+# measure_build <binary of the broker>: adds its idle CPU time, its idle memory, the part of that memory that is not
+# the program's file, and two rates to `figures`.
 measure_build() {
     local before
     thalweg=$1 start 1
@@ -180,20 +182,23 @@ measure_build() {
     sleep "${length%s}"
     figures+=("$(awk "BEGIN { print ($(cpu_nanoseconds) - $before) / 1000 / ${length%s} }")")
     figures+=("$(awk '/^VmRSS/ { print $2 / 1024 }' "/proc/${thalweg_pids[0]}/status")")
+    figures+=("$(awk '/^RssAnon/ { print $2 / 1024 }' "/proc/${thalweg_pids[0]}/status")")
     figures+=("$(rate produce)")
     figures+=("$(rate consume)")
     stop
 }
 
+# The builds take turns at going first, because a run slows the next run down.
 row_previous() {
-    local index figures names=("an idle broker, µs of CPU a second" "an idle broker, MiB" "producing without tiering, MB/s"
-        "consuming without tiering, MB/s")
-    for _ in $(seq "$rounds"); do
-        figures=()
-        measure_build "$PREVIOUS"
-        measure_build "$thalweg"
+    local round index figures builds=("$PREVIOUS" "$thalweg") first names=("an idle broker, µs of CPU a second"
+        "an idle broker, MiB" "the same without mapped files, MiB" "producing without tiering, MB/s" "consuming without tiering, MB/s")
+    for round in $(seq "$rounds"); do
+        figures=() first=$((round % 2))
+        measure_build "${builds[first]}"
+        measure_build "${builds[1 - first]}"
         for index in "${!names[@]}"; do
-            note "${names[index]}; control: the previous build" "${figures[index + 4]}" "${figures[index]}"
+            note "${names[index]}; control: the previous build" "${figures[index + (1 - first) * ${#names[@]}]}" \
+                "${figures[index + first * ${#names[@]}]}"
         done
     done
     note "the binary, gzipped, kB; control: the previous build" $(($(gzip -c "$thalweg" | wc -c) / 1000)) \
@@ -281,7 +286,7 @@ row_history() {
         note "an attach and the first read, ms; control: a hundredth of the history" "${figures[2]}" "${figures[0]}"
         note "a move, ms; control: a hundredth of the history" "${figures[3]}" "${figures[1]}"
     done
-    rm -rf "$work"/store-*
+    rm -rf "$stores"/store-*
 }
 
 [[ $length =~ ^[1-9][0-9]*s$ ]] || fail "LENGTH is \"$length\"; expected whole seconds, such as 4s"
@@ -296,7 +301,8 @@ if [[ -z ${S3_MOCK:-} && ${rows[*]} =~ latency|reads ]]; then
 fi
 mkdir -p target/bench-tiering
 work=$(mktemp -d "$PWD/target/bench-tiering/run-XXXXXX")
-trap 'stop || true; rm -rf "$work"' EXIT
+stores=$(mktemp -d "$(realpath "${STORES:-$work}")/stores-XXXXXX")
+trap 'stop || true; rm -rf "$work" "$stores"' EXIT
 trap 'exit 130' INT TERM
 
 for row in "${rows[@]}"; do "row_$row"; done
