@@ -255,6 +255,16 @@ codes! {
     /// The worker does not hold the record's lock: the lock has expired, was released, or belongs
     /// to another worker.
     LockLost = 160, Never, "lock lost";
+
+    // Mirrors
+    /// The topic is a mirror, and takes no other writes until it is promoted.
+    ReadOnlyMirror = 170, Never, "read-only mirror";
+    /// The topic was promoted, or has never been a mirror.
+    NotMirror = 171, Never, "not a mirror";
+    /// The mirror does not end at the expected offset; nothing was written.
+    UnexpectedEnd = 172, Never, "unexpected log end";
+    /// The group has another offset than the copied commit replaces, or has committed it here.
+    OffsetConflict = 173, Never, "conflicting offset";
 }
 
 impl ErrorCode {

@@ -21,6 +21,7 @@ pub mod filter;
 pub mod frame;
 mod id;
 pub mod kafka;
+pub mod mirror;
 pub mod murmur2;
 pub mod native;
 mod offset;

@@ -57,6 +57,9 @@ impl LeaderEpoch {
     pub const FIRST: Self = Self(0);
     /// In requests: the epoch is not checked.
     pub const UNCHECKED: Self = Self(-1);
+    /// In the description of a group: the offset was copied from another cluster, and no consumer
+    /// has committed here since.
+    pub const COPIED: Self = Self(-3);
 
     /// Wraps the number as on the wire and on disk.
     pub const fn new(number: i32) -> Self {

@@ -1,13 +1,15 @@
-//! The checks of a leader before it appends a producer's batch.
+//! The checks of a leader before it appends the batch of a producer or of a copier.
 
-use super::attributes::TimestampType;
+use super::attributes::{Attributes, TimestampType};
 use super::codecs::is_linked_lz4;
 use super::compression::Compression;
+use super::control::ControlRecord;
 use super::error::{BatchError, RecordFault};
 use super::header::{BatchHeader, HEADER_BYTES, checksum_of_parts, verify_checksum};
+use super::reader::Batch;
 use super::record::{Fields, take_record};
 use super::scratch::Scratch;
-use crate::TimestampMs;
+use crate::{Sequence, TimestampMs};
 
 /// The maximum number of records that an error names.
 const INDEXES_MAX: usize = 1000;
@@ -124,6 +126,30 @@ pub(super) fn check_records_with<T>(
     let checked = scratch.decompress(codec, data, uncompressed_bytes_max).and_then(check);
     scratch.release();
     checked
+}
+
+/// Checks a batch that the log of another cluster has stored: its checksum, its header and its control
+/// record. Compaction may have removed records. The others are not read.
+pub fn check_copied(batch: &Batch) -> Result<(), BatchError> {
+    let header = &batch.header;
+    let BatchHeader { attributes, record_count, last_offset_delta, .. } = *header;
+    batch.verify_checksum()?;
+    attributes.compression()?;
+    if attributes.is_lost() {
+        return Err(BatchError::Attributes { bits: Attributes::default().with_lost().get() });
+    }
+    let delta_max = if attributes.is_control() { 0 } else { i32::MAX - 1 };
+    if !(0..=delta_max).contains(&last_offset_delta)
+        || !(0..=last_offset_delta + 1).contains(&record_count)
+    {
+        return Err(BatchError::Count { record_count, last_offset_delta });
+    }
+    if !attributes.is_control() {
+        return check_producer(header);
+    }
+    // A marker has no sequence.
+    check_producer(&BatchHeader { base_sequence: Sequence::FIRST, ..*header })?;
+    ControlRecord::from_batch(batch).map(drop)
 }
 
 /// Corrects the largest timestamp, and with it the checksum: some clients send -1 instead.

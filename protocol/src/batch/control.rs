@@ -1,8 +1,9 @@
-//! Control batches: the markers that end a transaction. Brokers write them, and consumers skip
-//! them.
+//! Control batches: the markers that end a transaction, and the seals of mirrors. Brokers write them,
+//! and consumers skip them.
 //!
-//! A control batch holds one record. Its key is `version i16 = 0, kind i16` (0 abort, 1 commit), its value
-//! `version i16 = 0, coordinator epoch i32`.
+//! A control batch holds one record. Its key is `version i16 = 0, kind i16` (0 abort, 1 commit, 1000
+//! seal). The value of a marker is `version i16 = 0, coordinator epoch i32`, and that of a seal only
+//! the version.
 
 use bytes::Bytes;
 
@@ -17,6 +18,9 @@ use crate::{ProducerEpoch, ProducerId, Sequence, TimestampMs};
 /// The version of keys and values that is written. Later versions may be longer and can be read,
 /// too.
 const VERSION: i16 = 0;
+
+/// The kind 1000 leaves the low numbers to Kafka.
+const SEAL_KEY: [u8; 4] = [0, 0, 0x03, 0xe8];
 
 /// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -102,6 +106,26 @@ impl ControlRecord {
     }
 }
 
+/// Builds a seal, with base offset 0 and leader epoch -1. A log forgets all producers at a seal. It has
+/// no timestamp, so that no search by time finds it.
+pub fn seal() -> Bytes {
+    let mut builder = BatchBuilder::new(Compression::None, HEADER_BYTES);
+    builder.try_append(
+        TimestampMs::NONE,
+        Some(&SEAL_KEY),
+        Some(&VERSION.to_be_bytes()),
+        NO_HEADERS,
+    );
+    let attributes = Attributes::default().with_control();
+    builder.build_with(attributes, ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE)
+}
+
+/// Like [`BatchHeader::is_seal`](super::BatchHeader::is_seal), for a batch from another cluster: also
+/// checks the record.
+pub fn is_seal(batch: &Batch) -> bool {
+    batch.header.is_seal() && batch.bytes().get(HEADER_BYTES..) == seal().get(HEADER_BYTES..)
+}
+
 fn take_version<'a>(
     field: Option<&'a [u8]>,
     problem: &'static str,
@@ -140,6 +164,17 @@ mod tests {
         for kind in [2, 3, 0xff] {
             assert_eq!(ControlRecord::decode(Some(&[0, 0, 0, kind]), None), Ok(None));
         }
+    }
+
+    #[test]
+    fn seal_is_a_control_record_but_no_marker() {
+        let batch = Batch::decode(&seal()).unwrap();
+        assert!(is_seal(&batch) && batch.verify_checksum().is_ok());
+        assert_eq!(batch.bytes()[HEADER_BYTES..], [24, 0, 0, 0, 8, 0, 0, 3, 0xe8, 4, 0, 0, 0]);
+        assert_eq!(ControlRecord::from_batch(&batch), Ok(None));
+        let abort = ControlRecord { marker: Marker::Abort, coordinator_epoch: 3 };
+        let marker = abort.to_batch(ProducerId::new(1), ProducerEpoch::new(0), TimestampMs::NONE);
+        assert!(!Batch::decode(&marker).unwrap().header.is_seal());
     }
 
     #[test]

@@ -8,6 +8,8 @@ use crate::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampM
 pub const HEADER_BYTES: usize = 61;
 /// The number of bytes up to the end of the length field, which the length does not include.
 pub const LENGTH_END: usize = 12;
+/// The size of a [seal](super::control::seal).
+pub const SEAL_BYTES: usize = HEADER_BYTES + 13;
 /// The only supported format.
 pub const MAGIC: u8 = 2;
 
@@ -136,6 +138,11 @@ impl BatchHeader {
     /// Whether the batch is from an idempotent producer.
     pub fn is_idempotent(&self) -> bool {
         self.producer != ProducerId::NONE
+    }
+
+    /// Whether a batch of a log is a [seal](super::control::seal).
+    pub fn is_seal(&self) -> bool {
+        self.attributes.is_control() && !self.is_idempotent() && self.total_bytes() == SEAL_BYTES
     }
 }
 

@@ -29,18 +29,20 @@ mod scratch;
 pub use abort_filter::AbortFilter;
 pub use attributes::{Attributes, TimestampType, UnknownTimestampType};
 pub use builder::{BatchBuilder, NO_HEADERS, RecordHeader};
-pub use check::{BatchLimits, BriefCheck, check_briefly, check_produced, check_transactional};
+pub use check::{
+    BatchLimits, BriefCheck, check_briefly, check_copied, check_produced, check_transactional,
+};
 pub use compression::{Compression, UnknownCompression};
 pub use error::{BatchError, RecordFault};
 pub use header::{
-    BatchHeader, HEADER_BYTES, LENGTH_END, MAGIC, checksum, patched_head, stamped_head,
+    BatchHeader, HEADER_BYTES, LENGTH_END, MAGIC, SEAL_BYTES, checksum, patched_head, stamped_head,
     verify_checksum,
 };
 pub use reader::{Batch, BatchReader};
 pub use recompressor::Recompressor;
 pub use record::{HeaderRef, Headers, HeadersIter, HeadersRef, Record, RecordRef};
 pub use records::{OwnedRecords, RecordIter, Records};
-pub use rewriter::{BatchRewriter, excerpt, offsets_only, without_records};
+pub use rewriter::{BatchRewriter, cut_below, excerpt, offsets_only, without_records};
 #[expect(deprecated, reason = "the released name stays")]
 pub use scratch::INFLATED_BYTES_MAX;
 pub use scratch::{RATIO_MAX, Scratch, UNCOMPRESSED_BYTES_MAX};

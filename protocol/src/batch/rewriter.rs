@@ -3,10 +3,13 @@
 //! Preserves the batch's base offset, last offset, leader epoch, producer and sequences, codec and
 //! timestamp type, and of each kept record the offset, timestamp, key, value and headers.
 
+use bytes::Bytes;
+
 use super::attributes::{Attributes, TimestampType};
 use super::codecs::BatchCompressor;
 use super::compression::Compression;
 use super::header::{BatchHeader, HEADER_BYTES, LENGTH_END, MAGIC, checksum_of_parts, put};
+use super::reader::BatchReader;
 use super::record::RecordRef;
 use crate::codec::varint;
 use crate::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
@@ -183,6 +186,20 @@ pub fn offsets_only(
         base_sequence: Sequence::NONE,
         record_count: 0,
     })
+}
+
+/// Cuts an empty first batch so that it begins at `offset`. Compaction merges empty batches, so the
+/// first batch of a fetch may cover offsets that are already copied.
+pub fn cut_below(offset: Offset, batches: Bytes) -> Bytes {
+    let Some(Ok(first)) = BatchReader::new(batches.clone()).next() else { return batches };
+    let header = &first.header;
+    let is_inside = header.base_offset < offset && offset < header.next_offset();
+    if !is_inside || header.record_count > 0 || first.verify_checksum().is_err() {
+        return batches;
+    }
+    let delta = i32::try_from(header.last_offset().since(offset)).unwrap_or(i32::MAX);
+    let (_, cut) = offsets_only(offset, delta, header.leader_epoch, header.attributes);
+    [&cut[..], &batches[header.total_bytes()..]].concat().into()
 }
 
 /// Encodes the header with the checksum over it and `data`, and sets the checksum in `header`.

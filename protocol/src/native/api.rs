@@ -176,6 +176,14 @@ apis! {
     VerifyRemote(VerifyRemoteRequest) = 92, "verify_remote", 0..=0;
     /// Attaches the store after a loss of metadata.
     AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 0..=0;
+    /// A call of the schema registry's REST API.
+    CallRegistry(CallRegistryRequest) = 100, "call_registry", 0..=0;
+    /// Appends the batches of another cluster to mirrors.
+    AppendMirrored(AppendMirroredRequest) = 101, "append_mirrored", 0..=0;
+    /// Turns mirrors into topics that accept writes.
+    PromoteTopics(PromoteTopicsRequest) = 102, "promote_topics", 0..=0;
+    /// Commits the offsets that a group has in another cluster.
+    CopyOffsets(CopyOffsetsRequest) = 103, "copy_offsets", 0..=0;
 }
 
 message! {

@@ -7,14 +7,17 @@ mod access;
 mod alter_access;
 mod alter_topics;
 mod api;
+mod append_mirrored;
 mod attach_remote;
 mod authenticate;
 mod broker_settings;
+mod call_registry;
 mod check_cluster;
 mod cluster_call;
 mod cluster_settings;
 mod commit_offsets;
 mod compact_topics;
+mod copy_offsets;
 mod create_topics;
 mod delete_groups;
 mod delete_offsets;
@@ -51,6 +54,7 @@ mod metadata;
 mod move_replicas;
 mod probe;
 mod produce;
+mod promote_topics;
 mod queue_heartbeat;
 mod rebuild_replicas;
 mod receive;
@@ -70,9 +74,13 @@ mod wire;
 pub use alter_access::{AccessChange, AlterAccessRequest, AlterAccessResponse};
 pub use alter_topics::{AlterTopic, AlterTopicsRequest, AlterTopicsResponse, ConfigChange};
 pub use api::{Api, ApiRange, Request};
+pub use append_mirrored::{
+    AppendMirroredRequest, AppendMirroredResponse, MirroredEnds, MirroredPartition,
+};
 pub use attach_remote::{AttachRemoteRequest, AttachRemoteResponse, ReplacedRecords};
 pub use authenticate::{AuthenticateRequest, AuthenticateResponse};
 pub use broker_settings::{AppliedSetting, BrokerSettingsRequest, BrokerSettingsResponse};
+pub use call_registry::{CallRegistryRequest, CallRegistryResponse, RegistryLeader, SCHEMAS_TOPIC};
 pub use check_cluster::{CheckClusterRequest, CheckClusterResponse, Finding};
 pub use cluster_call::{CLUSTER_CALL_BYTES_MAX, ClusterCallRequest, ClusterCallResponse};
 pub use cluster_settings::{ClusterSetting, ClusterSettingsRequest, ClusterSettingsResponse};
@@ -83,6 +91,7 @@ pub use commit_offsets::{
 pub use compact_topics::{
     CompactTopic, CompactTopicsRequest, CompactTopicsResponse, CompactedPartition, CompactedTopic,
 };
+pub use copy_offsets::{CopiedPartition, CopyOffsetsRequest, CopyOffsetsResponse};
 pub use create_topics::{
     ConfigEntry, CreateTopicsRequest, CreateTopicsResponse, CreatedTopic, NewTopic,
 };
@@ -171,6 +180,7 @@ pub use produce::{
     Acks, ProducePartition, ProduceRequest, ProduceResponse, ProduceTopic, ProducedPartition,
     ProducedTopic,
 };
+pub use promote_topics::{PromoteTopicsRequest, PromoteTopicsResponse, PromotedTopic};
 pub use queue_heartbeat::{QueueHeartbeatRequest, QueueHeartbeatResponse};
 pub use rebuild_replicas::{RebuildReplicasRequest, RebuildReplicasResponse};
 pub use receive::{

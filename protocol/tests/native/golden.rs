@@ -21,8 +21,10 @@ use super::broker_samples;
 use super::cluster_samples;
 use super::find_samples;
 use super::group_samples;
+use super::mirror_samples;
 use super::move_samples;
 use super::queue_samples;
+use super::registry_samples;
 use super::remote_samples;
 use super::samples;
 use super::transaction_samples;
@@ -185,6 +187,18 @@ fn remote_requests_match_vectors() {
     check(remote_samples::describe_remote());
     check(remote_samples::verify_remote());
     check(remote_samples::attach_remote());
+}
+
+#[test]
+fn registry_request_matches_vectors() {
+    check(registry_samples::call_registry());
+}
+
+#[test]
+fn mirror_requests_match_vectors() {
+    check(mirror_samples::append_mirrored());
+    check(mirror_samples::promote_topics());
+    check(mirror_samples::copy_offsets());
 }
 
 #[test]

@@ -496,6 +496,19 @@ messages! {
         catalog, is_changed, is_adopted, partitions, created_topics, skipped_topics, replaced,
     }
     ReplacedRecords { topic, partition, start, end }
+    CallRegistryRequest { method, path, body }
+    CallRegistryResponse { status, body, error, leader }
+    RegistryLeader { host, port }
+    AppendMirroredRequest { partitions }
+    MirroredPartition { topic, partition, leader_epoch, expected_end, fill_to, batches }
+    AppendMirroredResponse { partitions }
+    MirroredEnds { error, log_start, log_end, high_watermark, last_stable, unsaved_bytes }
+    PromoteTopicsRequest { names }
+    PromoteTopicsResponse { topics }
+    PromotedTopic { name, error, end_epoch }
+    CopyOffsetsRequest { group, is_queue, partitions }
+    CopiedPartition { topic, partition, offset, metadata, replaced_offset, replaced_time }
+    CopyOffsetsResponse { topics }
     ReplicaFetchRequest {
         broker, broker_epoch, session, sequence, wait_ms_max, bytes_max, catch_up_bytes_max, topics,
         forgotten,

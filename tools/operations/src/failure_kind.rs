@@ -84,6 +84,8 @@ const fn status_of(code: ErrorCode) -> u16 {
         | Code::GroupNotEmpty
         | Code::GroupKind
         | Code::LockLost
+        | Code::ReadOnlyMirror
+        | Code::NotMirror
         | Code::UnknownMember
         | Code::SecurityDisabled
         | Code::UnsupportedVersion

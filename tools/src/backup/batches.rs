@@ -1,25 +1,10 @@
 //! Checks that the batches of a fetch continue the copy of a partition.
 
 use bytes::Bytes;
-use thalweg_client::Offset;
-use thalweg_protocol::batch::{BatchReader, offsets_only};
+use thalweg_protocol::batch::BatchReader;
 
 use super::manifest::Partition;
 use super::segment::check_batch;
-
-/// Cuts an empty first batch so that it begins at `offset`. Compaction merges empty batches, so the first batch may cover
-/// offsets that are already copied.
-pub(super) fn cut_below(offset: Offset, batches: Bytes) -> Bytes {
-    let Some(Ok(first)) = BatchReader::new(batches.clone()).next() else { return batches };
-    let header = &first.header;
-    let is_inside = header.base_offset < offset && offset < header.next_offset();
-    if !is_inside || header.record_count > 0 || first.verify_checksum().is_err() {
-        return batches;
-    }
-    let delta = i32::try_from(header.last_offset().since(offset)).unwrap_or(i32::MAX);
-    let (_, cut) = offsets_only(offset, delta, header.leader_epoch, header.attributes);
-    [&cut[..], &batches[header.total_bytes()..]].concat().into()
-}
 
 /// The batches of one fetch.
 pub(super) struct Added {
@@ -58,8 +43,8 @@ pub(super) fn advance(copy: &mut Partition, batches: &Bytes) -> Result<Added, St
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::LeaderEpoch;
-    use thalweg_protocol::batch::Attributes;
+    use thalweg_client::{LeaderEpoch, Offset};
+    use thalweg_protocol::batch::{Attributes, cut_below, offsets_only};
 
     use super::*;
 

@@ -27,11 +27,11 @@ use thalweg_client::{
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::batch::{Attributes, BatchReader, offsets_only};
+use thalweg_protocol::batch::{Attributes, BatchReader, cut_below, offsets_only};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
-use super::batches::{advance, cut_below};
+use super::batches::advance;
 use super::folder::Folder;
 use super::journal::{Entry, Journal};
 use super::manifest::{Partition, Topic};

@@ -1,0 +1,44 @@
+//! Commits the offsets that a group has in another cluster.
+
+use super::wire::message;
+use super::{Api, GroupTopicResult, Request};
+use crate::{Offset, PartitionIndex, TimestampMs, TopicId};
+
+message! {
+    /// Commits copied offsets; each partition succeeds or fails on its own.
+    pub struct CopyOffsetsRequest {
+        /// The group.
+        pub group: String,
+        /// Whether the group is a queue, and the offsets are its start offsets.
+        pub is_queue: bool,
+        /// The partitions.
+        pub partitions: Vec<CopiedPartition>,
+    }
+
+    /// An offset that may only replace the named commit, and only if that was copied, too.
+    pub struct CopiedPartition {
+        /// The topic.
+        pub topic: TopicId,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// The offset of the next record to read.
+        pub offset: Offset,
+        /// The commit metadata.
+        pub metadata: String,
+        /// The offset that the group has here; -1 if it has none.
+        pub replaced_offset: Offset,
+        /// The time of that commit.
+        pub replaced_time: TimestampMs,
+    }
+
+    /// The results, in the order of the request.
+    pub struct CopyOffsetsResponse {
+        /// The topics.
+        pub topics: Vec<GroupTopicResult>,
+    }
+}
+
+impl Request for CopyOffsetsRequest {
+    const API: Api = Api::CopyOffsets;
+    type Response = CopyOffsetsResponse;
+}
