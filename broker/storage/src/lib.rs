@@ -63,8 +63,8 @@ pub use journal::{
 };
 pub use log::{
     ActivePolicy, AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch,
-    CompactionOptions, DeletedSegments, ExpiryReason, Log, LogOptions, Reclaiming, Repetition,
-    RetentionLimits, RetentionState, SegmentAge, Truncation, expired, truncate_logs,
+    CompactionOptions, DeletedSegments, ExpiryReason, Log, LogOptions, MirroredBatches, Reclaiming,
+    Repetition, RetentionLimits, RetentionState, SegmentAge, Truncation, expired, truncate_logs,
 };
 pub use log_dir::{
     DirRefusal, DirState, FolderError, FoundFolders, Identity, LastStop, LogDir, LogDirOptions,

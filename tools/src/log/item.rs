@@ -88,6 +88,7 @@ pub(super) enum Item {
 
 /// The header of a batch.
 #[derive(Debug, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are fields of the JSON")]
 pub(super) struct BatchItem {
     position: u64,
     bytes: usize,
@@ -103,6 +104,8 @@ pub(super) struct BatchItem {
     timestamp_type: String,
     transactional: bool,
     control: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    seal: bool,
     marker: Option<&'static str>,
     /// Kafka's markers have the coordinator's epoch here.
     transaction_number: Option<i32>,
@@ -133,6 +136,7 @@ impl BatchItem {
             timestamp_type: header.attributes.timestamp_type().to_string(),
             transactional: header.attributes.is_transactional(),
             control: header.attributes.is_control(),
+            seal: header.is_seal(),
             marker: control.map(|it| match it.marker {
                 Marker::Abort => "abort",
                 Marker::Commit => "commit",
@@ -153,7 +157,11 @@ impl BatchItem {
                 self.producer_epoch, self.base_sequence, self.last_sequence
             ),
         };
-        let marks = [(self.transactional, "  transactional"), (self.control, "  control")];
+        let marks = [
+            (self.transactional, "  transactional"),
+            (self.control, "  control"),
+            (self.seal, ": seal"),
+        ];
         let mut marks: String = marks.iter().filter(|(on, _)| *on).map(|(_, mark)| *mark).collect();
         if let Some((marker, number)) = self.marker.zip(self.transaction_number) {
             marks = format!("{marks}: {marker} marker of transaction {number}");

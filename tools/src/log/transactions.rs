@@ -34,6 +34,8 @@ impl Transactions {
         let header = &batch.header;
         if header.attributes.is_lost() {
             self.skip_damage();
+        } else if header.is_seal() {
+            self.producers.clear();
         } else if let Some(control) =
             ControlRecord::from_batch(batch).map_err(|it| it.to_string())?
         {

@@ -27,7 +27,7 @@ pub(super) fn remembered_batches(
         if found.header.base_offset >= end {
             return ControlFlow::Break(());
         }
-        if known.contains(&found.header.producer) {
+        if known.contains(&found.header.producer) || found.header.is_seal() {
             let marker = found.header.attributes.is_control().then_some(ANY_MARKER);
             table.apply(&found.header, marker, TimestampMs::NONE, usize::MAX);
         }

@@ -217,12 +217,17 @@ impl Log {
             if let Some(change) = self.producers.apply(header, marker, now, producers_max) {
                 self.publish_transaction(header, change);
             }
+            if self.options.tracks_origin {
+                self.producers.note_origin(header);
+            }
             if marker.is_some() {
                 self.shared.may_have_markers.store(true, Ordering::Release);
             }
             self.publish_discarded_producers();
         } else if header.attributes.is_lost() {
             self.publish_doubts(header.next_offset());
+        } else if header.is_seal() {
+            self.publish_seal(header.base_offset);
         }
         self.active.position = found.end();
         self.active.segment.publish(found.end());

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use thalweg_protocol::batch::BatchError;
+use thalweg_protocol::mirror::GAP_MAX;
 use thalweg_protocol::{ErrorCode, Offset};
 
 use crate::log_dir::DirRefusal;
@@ -32,6 +33,11 @@ pub enum AppendError {
         /// The batch's base offset.
         found: Offset,
     },
+    /// The gaps would need too many segments at once.
+    #[error(
+        "cannot extend the mirror from offset {from} to {to}: one append covers at most {GAP_MAX} offsets"
+    )]
+    TooFar { from: Offset, to: Offset },
     /// The log directory accepts no writes, for lack of space or after a failure.
     #[error(transparent)]
     Refused(#[from] DirRefusal),
@@ -68,7 +74,9 @@ impl AppendError {
             Self::Sequence(error) => error.code(),
             Self::Epoch(_) => ErrorCode::FencedLeaderEpoch,
             Self::TooLarge { .. } => ErrorCode::BatchTooLarge,
-            Self::OutOfOrder { .. } | Self::OffsetsExhausted { .. } => ErrorCode::InvalidRequest,
+            Self::OutOfOrder { .. } | Self::TooFar { .. } | Self::OffsetsExhausted { .. } => {
+                ErrorCode::InvalidRequest
+            }
             Self::Refused(refusal) => refusal.code(),
             Self::StorageFull { .. } => ErrorCode::StorageFull,
             Self::Offline { .. } => ErrorCode::StorageOffline,

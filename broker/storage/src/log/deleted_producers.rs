@@ -50,8 +50,15 @@ impl Log {
             producers.below(end)
         } else {
             let segments = self.shared.segments.load();
+            let tracks_origin = self.options.tracks_origin;
             self.shared
-                .replay_from_snapshot(&segments, older, Shared::read_snapshot, end..end)?
+                .replay_from_snapshot(
+                    &segments,
+                    older,
+                    Shared::read_snapshot,
+                    end..end,
+                    tracks_origin,
+                )?
                 .producers
         };
         found.retain_known(&self.producers);
@@ -72,7 +79,7 @@ impl Log {
     /// Writes the state of the producers at `end` durably, unless there has never been any.
     pub(super) fn write_snapshot(&self, end: Offset, producers: &ProducerTable) -> io::Result<()> {
         let has_discarded = producers.discarded_end() > Some(ProducerId::new(0));
-        if producers.is_empty() && !has_discarded {
+        if producers.is_empty() && !has_discarded && !producers.has_origin_or_seal() {
             return Ok(());
         }
         let path = self.path_of(end, FileKind::Snapshot);

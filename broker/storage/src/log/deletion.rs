@@ -101,7 +101,8 @@ impl Log {
     }
 
     fn raise_log_start(&self, to: Offset) -> Result<(), LogError> {
-        if self.reader().synced_end() < to && !self.producers.is_empty() {
+        let has_producers = !self.producers.is_empty() || self.producers.has_origin_or_seal();
+        if self.reader().synced_end() < to && has_producers {
             // After a power loss the log would continue at its start without the producers of the lost batches.
             let folder = &self.shared.partition_dir.path;
             self.reader().sync().map_err(|error| self.failed("sync", folder, error))?;

@@ -15,6 +15,7 @@ mod deletion;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod log;
 mod lost_range;
+mod mirrored;
 mod ongoing_truncation;
 mod options;
 mod pending_split;
@@ -36,6 +37,7 @@ pub use checked_batch::CheckedBatch;
 pub use compaction_options::CompactionOptions;
 pub use deletion::DeletedSegments;
 pub use log::Log;
+pub use mirrored::MirroredBatches;
 pub(crate) use ongoing_truncation::TRUNCATION_FILE;
 pub use options::LogOptions;
 pub use reclaim::Reclaiming;

@@ -30,6 +30,9 @@ pub struct LogOptions {
     pub producers_max: usize,
     /// The state of a producer that was idle for longer is removed.
     pub producer_expiration_ms: i64,
+    /// Whether the producers have an [origin](crate::ProducerTable::origin). Only for topics that began as mirrors, because
+    /// releases without mirrors cannot read such snapshots.
+    pub tracks_origin: bool,
 }
 
 impl LogOptions {
@@ -53,6 +56,7 @@ impl Default for LogOptions {
             preallocate: true,
             producers_max: 10_000,
             producer_expiration_ms: DAY_MS,
+            tracks_origin: false,
         }
     }
 }

@@ -106,6 +106,16 @@ impl Log {
         }
     }
 
+    /// Forgets all producers. Their open transactions hold readers back until the seal is committed.
+    pub(super) fn publish_seal(&mut self, offset: Offset) {
+        for open in self.producers.open_transactions() {
+            self.shared.unstable.end(open.first_offset, offset);
+        }
+        self.producers.seal(offset);
+        self.shared.may_have_markers.store(true, Ordering::Release);
+        self.publish_discarded_producers();
+    }
+
     /// Publishes that the markers of the open transactions may lie in lost records that end at `end`.
     pub(super) fn publish_doubts(&mut self, end: Offset) {
         let doubts = self.producers.doubt_open_transactions(end);

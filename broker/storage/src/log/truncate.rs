@@ -90,7 +90,9 @@ impl Log {
         if planted(Defect::ResetKeepsProducers) {
             start_state = None;
         }
-        if let Some(state) = &mut start_state {
+        if let Some(state) = &mut start_state
+            && state.producers.last_seal() <= self.producers.last_seal()
+        {
             state.producers.raise_discarded_end(self.producers.discarded_end());
         }
         let progress = start_state.as_ref().map(StartState::compaction_progress);

@@ -8,8 +8,10 @@
 //! ever discarded. All others begin at 0, or repeat the batch at which they continue. Otherwise the second batch could be stored
 //! although the first one has failed.
 //!
+//! The producers of a mirror have the ids of another cluster. A *seal* in the log ends them all.
+//!
 //! Invariants: within one producer epoch, sequences have no gaps and no duplicates, except where state was discarded; a producer
-//! with an open transaction or a recent marker is never discarded; a decoded snapshot equals the table that it was made of.
+//! with an open transaction or a recent marker is discarded only by a seal; a decoded snapshot equals the table that it was made of.
 
 mod batch;
 mod check;

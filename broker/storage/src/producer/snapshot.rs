@@ -1,12 +1,15 @@
 //! The `.snapshot` file: a table of producers in Kafka's format.
 //!
 //! ```text
-//!     0  2   version = 1
+//!     0  2   version = 1 or 2
 //!     2  4   CRC-32C of everything from byte 6 on
 //!     6  4   number of rows
 //!    10  46  row: producer id 8, epoch 2, last sequence 4, last offset 8, offset delta 4, timestamp 8,
 //!            number of the last marker 4 (Kafka: coordinator epoch), first offset of the open transaction 8
+//!   end  20  only in version 2: leader epoch of the origin 4, its offset 8, offset of the last seal 8
 //! ```
+//!
+//! Kafka and earlier releases know only version 1. So version 2 is written only for a table with an origin or a seal.
 //!
 //! A producer has a row for each of its batches, oldest first. Kafka writes one, and uses the last if there are several.
 //! Before them comes a row with sequence -1 for its last marker. Producers are sorted by id, so that equal tables have
@@ -18,18 +21,21 @@
 
 use thalweg_foundation::defects::{self, Defect};
 use thalweg_protocol::{
-    Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
+    LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
 };
 
 use super::batch::{RememberedBatch, before};
 use super::entry::Producer;
-use super::table::ProducerTable;
+use super::table::{Origin, ProducerTable};
 use super::transaction::LastMarker;
 
-const VERSION: i16 = 1;
+const KAFKA_VERSION: i16 = 1;
+const VERSION: i16 = 2;
 /// Version and checksum.
 const HEAD_BYTES: usize = 6;
 const ROW_BYTES: usize = 46;
+/// The origin and the last seal.
+const TAIL_BYTES: usize = 20;
 
 /// The number in the rows of a producer without a marker.
 const NO_NUMBER: TransactionNumber = TransactionNumber::new(-1);
@@ -57,7 +63,9 @@ pub enum SnapshotError {
         found: usize,
     },
     /// The file was written by a later release.
-    #[error("producer snapshot: version {found} is unknown, this release reads version {VERSION}")]
+    #[error(
+        "producer snapshot: version {found} is unknown, this release reads up to version {VERSION}"
+    )]
     Version { found: i16 },
     /// The checksum does not match.
     #[error("producer snapshot: checksum {found:#010x}, expected {expected:#010x}")]
@@ -85,12 +93,19 @@ impl ProducerTable {
     /// With more than 2^31 rows, far above every limit on producers.
     pub fn encode_snapshot(&self) -> Vec<u8> {
         let rows = self.rows();
-        let mut bytes = Vec::with_capacity(HEAD_BYTES + 4 + rows.len() * ROW_BYTES);
-        bytes.extend(VERSION.to_be_bytes());
+        let mut bytes = Vec::with_capacity(HEAD_BYTES + 4 + rows.len() * ROW_BYTES + TAIL_BYTES);
+        let has_tail = self.has_origin_or_seal();
+        bytes.extend(if has_tail { VERSION } else { KAFKA_VERSION }.to_be_bytes());
         bytes.extend([0; 4]);
         bytes.extend(i32::try_from(rows.len()).expect("producers are bounded").to_be_bytes());
         for row in &rows {
             row.encode(&mut bytes);
+        }
+        if has_tail {
+            bytes.extend(self.origin().unwrap_or(LeaderEpoch::UNCHECKED).get().to_be_bytes());
+            for offset in [self.origin.map(|origin| origin.offset), self.last_seal] {
+                bytes.extend(offset.unwrap_or(Offset::NONE).get().to_be_bytes());
+            }
         }
         let crc = checksum(&bytes);
         if let Some(place) = bytes.get_mut(2..HEAD_BYTES) {
@@ -106,16 +121,19 @@ impl ProducerTable {
         let version = cursor.i16().ok_or_else(|| length(HEAD_BYTES + 4))?;
         let crc = cursor.u32().ok_or_else(|| length(HEAD_BYTES + 4))?;
         let rows = cursor.i32().ok_or_else(|| length(HEAD_BYTES + 4))?;
-        if version != VERSION {
-            return Err(SnapshotError::Version { found: version });
-        }
+        let tail_bytes = match version {
+            KAFKA_VERSION => 0,
+            VERSION => TAIL_BYTES,
+            found => return Err(SnapshotError::Version { found }),
+        };
         let expected = checksum(bytes);
         if crc != expected {
             return Err(SnapshotError::Checksum { expected, found: crc });
         }
         let rows = usize::try_from(rows).map_err(|_| row_error(0, "count", rows.into()))?;
-        if cursor.left.len() != rows.saturating_mul(ROW_BYTES) {
-            return Err(length(rows.saturating_mul(ROW_BYTES).saturating_add(HEAD_BYTES + 4)));
+        let body_bytes = rows.saturating_mul(ROW_BYTES).saturating_add(tail_bytes);
+        if cursor.left.len() != body_bytes {
+            return Err(length(body_bytes.saturating_add(HEAD_BYTES + 4)));
         }
         let mut table = Self::new();
         let mut has_log_row = false;
@@ -128,6 +146,7 @@ impl ProducerTable {
             }
             table.add_row(row);
         }
+        (table.origin, table.last_seal) = cursor.tail().unwrap_or_default();
         table.reindex();
         if defects::planted(Defect::ForgetProducerState) {
             table.clear();
@@ -263,6 +282,13 @@ impl Cursor<'_> {
 
     fn i64(&mut self) -> Option<i64> {
         self.array().map(i64::from_be_bytes)
+    }
+
+    /// The origin and the last seal; `None` in version 1.
+    fn tail(&mut self) -> Option<(Option<Origin>, Option<Offset>)> {
+        let known = |value: i64| (value >= 0).then(|| Offset::new(value));
+        let epoch = LeaderEpoch::new(self.i32()?);
+        Some((known(self.i64()?).map(|offset| Origin { epoch, offset }), known(self.i64()?)))
     }
 
     fn row(&mut self, index: usize) -> Result<Row, SnapshotError> {

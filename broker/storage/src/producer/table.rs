@@ -7,7 +7,7 @@ use thalweg_foundation::defects::{self, Defect};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::{
-    Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
+    LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
 };
 
 use super::batch::{
@@ -44,6 +44,13 @@ pub enum AfterTruncation {
     Rebuild,
 }
 
+/// The first batch with a producer id since the last seal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Origin {
+    pub(super) epoch: LeaderEpoch,
+    pub(super) offset: Offset,
+}
+
 /// The state of a partition's idempotent producers.
 #[derive(Clone, Debug, Default)]
 pub struct ProducerTable {
@@ -52,8 +59,11 @@ pub struct ProducerTable {
     pub(super) discarded_end: Option<ProducerId>,
     /// No aborted transaction begins below this offset; `None` if the log has never had one.
     pub(super) first_aborted: Option<Offset>,
-    /// No marker lies above this offset, also of discarded producers; `None` if the log has never had one.
+    /// No marker or seal lies above this offset, also of discarded producers; `None` if the log has never had one.
     pub(super) newest_marker: Option<Offset>,
+    pub(super) origin: Option<Origin>,
+    /// The offset of the last seal.
+    pub(super) last_seal: Option<Offset>,
     /// An index of `producers`.
     finished: Finished,
     /// The number of producers that the limit has displaced since that number was last taken.
@@ -65,6 +75,7 @@ impl PartialEq for ProducerTable {
     fn eq(&self, other: &Self) -> bool {
         let Self { producers, discarded_end, first_aborted, newest_marker, finished, .. } = self;
         (producers, finished) == (&other.producers, &other.finished)
+            && (self.origin, self.last_seal) == (other.origin, other.last_seal)
             && (*discarded_end, *first_aborted, *newest_marker)
                 == (other.discarded_end, other.first_aborted, other.newest_marker)
     }
@@ -104,6 +115,40 @@ impl ProducerTable {
 
     pub(crate) fn raise_discarded_end(&mut self, to: Option<ProducerId>) {
         self.discarded_end = self.discarded_end.max(to);
+    }
+
+    /// The leader epoch of the first batch with a producer id since the last seal, even if that batch is deleted. It tells
+    /// whether the producers are those of a mirror's source. Only logs that [track it](crate::LogOptions::tracks_origin) have it.
+    pub fn origin(&self) -> Option<LeaderEpoch> {
+        self.origin.map(|origin| origin.epoch)
+    }
+
+    /// Call this after [`apply`](Self::apply), if the log tracks the origin.
+    pub(crate) fn note_origin(&mut self, header: &BatchHeader) {
+        if header.is_idempotent() {
+            self.origin
+                .get_or_insert(Origin { epoch: header.leader_epoch, offset: header.base_offset });
+        }
+    }
+
+    pub const fn last_seal(&self) -> Option<Offset> {
+        self.last_seal
+    }
+
+    pub(crate) const fn has_origin_or_seal(&self) -> bool {
+        self.origin.is_some() || self.last_seal.is_some()
+    }
+
+    /// Forgets all producers at a seal, so that their ids may be used again. The aborted transactions stay in the log.
+    pub(crate) fn seal(&mut self, offset: Offset) {
+        *self = Self {
+            discarded_end: Some(ProducerId::new(0)),
+            first_aborted: self.first_aborted,
+            newest_marker: Some(offset),
+            last_seal: Some(offset),
+            displaced: self.displaced,
+            ..Self::new()
+        };
     }
 
     pub fn ids(&self) -> impl Iterator<Item = ProducerId> {
@@ -229,6 +274,10 @@ impl ProducerTable {
         appended: TimestampMs,
         producers_max: usize,
     ) -> Option<TransactionChange> {
+        if header.is_seal() {
+            self.seal(header.base_offset);
+            return None;
+        }
         if let Some(marker) = marker.filter(|_| header.is_idempotent()) {
             // A replica that copies or replays old markers must not take them for recent ones.
             let written = header.max_timestamp.min(appended);
@@ -362,7 +411,8 @@ impl ProducerTable {
     /// Call this after the log was truncated to `end`.
     pub fn truncate_to(&mut self, end: Offset) -> AfterTruncation {
         let is_truncated = |known: &Producer| known.last_activity().is_some_and(|it| it.0 >= end);
-        if self.newest_marker < Some(end) && !self.producers.values().any(is_truncated) {
+        let newest = self.newest_marker.max(self.origin.map(|origin| origin.offset));
+        if newest < Some(end) && !self.producers.values().any(is_truncated) {
             return AfterTruncation::Unchanged;
         }
         self.clear();
@@ -380,6 +430,8 @@ impl ProducerTable {
             discarded_end: self.discarded_end,
             first_aborted: self.first_aborted.filter(|first| *first < end),
             newest_marker: self.newest_marker.map(|marker| marker.min(end.plus(-1))),
+            origin: self.origin.filter(|origin| origin.offset < end),
+            last_seal: self.last_seal.filter(|seal| *seal < end),
         }
     }
 
@@ -421,6 +473,8 @@ impl ProducerTable {
     /// Adds what `others`, the state at the same offset, remembers in addition.
     pub(crate) fn merge(&mut self, others: Self) {
         (self.first_aborted, self.newest_marker) = (others.first_aborted, others.newest_marker);
+        (self.origin, self.last_seal) =
+            (self.origin.or(others.origin), self.last_seal.or(others.last_seal));
         for (id, other) in others.producers {
             self.producers.entry(id).or_insert(Producer::new(other.epoch)).merge(other);
         }
@@ -430,6 +484,8 @@ impl ProducerTable {
     /// Adds the producers of `others` that this table does not have.
     pub(crate) fn add_missing(&mut self, others: Self) {
         self.raise_discarded_end(others.discarded_end);
+        (self.origin, self.last_seal) =
+            (others.origin.or(self.origin), others.last_seal.or(self.last_seal));
         for (id, producer) in others.producers {
             self.producers.entry(id).or_insert(producer);
         }

@@ -153,7 +153,8 @@ impl LogReader {
         // Keep all open transactions: after an interrupted compaction, aborted batches may lie below `removed_tombstones_end`.
         // A transaction whose marker was removed has no batches, so listing it hides nothing.
         let read = Shared::read_snapshot_as_written;
-        let replayed = self.shared.replay_from_snapshot(segments, &snapshots, read, range)?;
+        let replayed =
+            self.shared.replay_from_snapshot(segments, &snapshots, read, range, false)?;
         let open_from = replayed.producers.oldest_open().unwrap_or(end);
         Ok(AbortedIndex::new(replayed.aborts, open_from, replayed.doubts))
     }

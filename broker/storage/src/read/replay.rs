@@ -11,7 +11,7 @@
 //!
 //! A run consists of batches that continue the epoch, the sequence and the transaction of their
 //! producer. A wrong bit in any of these fields ends the run, so the verified ends confirm the
-//! headers between them. A batch without a producer changes no state.
+//! headers between them. A batch without a producer changes no state, unless it is a seal.
 //!
 //! Damage is skipped, and reported as [doubts](Doubt): it may hide markers, and the first batches
 //! of transactions.
@@ -25,7 +25,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::ControlRecord;
-use thalweg_protocol::batch::{Batch, BatchHeader};
+use thalweg_protocol::batch::{Batch, BatchHeader, SEAL_BYTES};
 use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 
 use super::reader::Shared;
@@ -50,6 +50,7 @@ pub(crate) struct Replay {
     pub(crate) producers_max: usize,
     /// The aborts of markers from this offset on are collected.
     pub(crate) aborts_from: Offset,
+    pub(crate) tracks_origin: bool,
 }
 
 /// The result of a replay.
@@ -85,6 +86,7 @@ struct Pass<'a> {
     appended: TimestampMs,
     producers_max: usize,
     aborts_from: Offset,
+    tracks_origin: bool,
     /// The base offset of the next batch, unless damage comes first.
     expected: Offset,
     /// The pass ends here, or at the batch that reaches beyond this offset.
@@ -127,7 +129,9 @@ impl Pass<'_> {
             return false;
         }
         if !header.is_idempotent() {
-            return !attributes.is_transactional();
+            // Damage may have taken the control bit from a seal.
+            let may_be_seal = self.tracks_origin && header.total_bytes() == SEAL_BYTES;
+            return !attributes.is_transactional() && !may_be_seal;
         }
         let next = producers.batches(header.producer);
         let next = next.and_then(|(epoch, batches)| Some((epoch, batches.last()?.last.plus(1))));
@@ -161,6 +165,9 @@ impl Pass<'_> {
             done.doubts.extend(done.producers.doubt_open_transactions(self.expected));
         }
         let change = done.producers.apply(header, marker, self.appended, self.producers_max);
+        if self.tracks_origin {
+            done.producers.note_origin(header);
+        }
         let abort = change.and_then(|change| change.abort(header.producer, header.base_offset));
         done.aborts.extend(abort.filter(|abort| abort.marker_offset >= self.aborts_from));
     }
@@ -193,7 +200,7 @@ impl Shared {
         replay: Replay,
         verified: Verified,
     ) -> io::Result<Pass<'a>> {
-        let Replay { producers, appended, producers_max, aborts_from } = replay;
+        let Replay { producers, appended, producers_max, aborts_from, tracks_origin } = replay;
         let first_base = segments.get(0).map_or(range.start, |first| first.base_offset());
         let log_end = self.ends.log_end().max(range.end);
         let mut pass = Pass {
@@ -202,6 +209,7 @@ impl Shared {
             appended,
             producers_max,
             aborts_from,
+            tracks_origin,
             expected: range.start.max(first_base),
             end: range.end,
             run_ends: HashMap::new(),
@@ -231,13 +239,19 @@ impl Shared {
         snapshots: &[Offset],
         read: fn(&Self, Offset) -> Option<ProducerTable>,
         aborts: Range<Offset>,
+        tracks_origin: bool,
     ) -> io::Result<Replayed> {
         let mut newest_first = snapshots.iter().rev();
         let found = newest_first.find_map(|at| Some((*at, read(self, *at)?)));
         let (from, producers) = found.unwrap_or((Offset::ZERO, ProducerTable::new()));
         let appended = TimestampMs::new(self.last_append.load(Ordering::Acquire));
-        let replay =
-            Replay { producers, appended, producers_max: usize::MAX, aborts_from: aborts.start };
+        let replay = Replay {
+            producers,
+            appended,
+            producers_max: usize::MAX,
+            aborts_from: aborts.start,
+            tracks_origin,
+        };
         self.replay(segments, from..aborts.end, replay)
     }
 

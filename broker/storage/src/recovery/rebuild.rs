@@ -41,6 +41,7 @@ impl Log {
             appended: now,
             producers_max: self.options.producers_max,
             aborts_from: self.active.segment.base_offset().max(indexed_end),
+            tracks_origin: self.options.tracks_origin,
         };
         let replayed = self.shared.replay(&segments, from..log_end, replay)?;
         index.aborts.extend(replayed.aborts);

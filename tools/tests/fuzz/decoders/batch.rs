@@ -3,12 +3,13 @@
 use std::cell::RefCell;
 
 use bytes::Bytes;
-use thalweg_protocol::TimestampMs;
-use thalweg_protocol::batch::control::ControlRecord;
+use thalweg_protocol::batch::control::{ControlRecord, Marker, seal};
 use thalweg_protocol::batch::{
     Batch, BatchLimits, BatchReader, Compression, HEADER_BYTES, Scratch, check_transactional,
     checksum,
 };
+use thalweg_protocol::{ProducerEpoch, ProducerId, TimestampMs};
+use thalweg_storage::MirroredBatches;
 
 use super::{Decoder, golden};
 
@@ -25,6 +26,7 @@ pub(super) fn all() -> Vec<Decoder> {
         |name, seeds, run| Decoder { heap_bytes_max, ..Decoder::quick(name, seeds, mend, run) };
     vec![
         decoder("batch, the leader's check", batches("batch"), produced),
+        decoder("batch, a mirror's check", copied_batches(), copied),
         decoder("batch, reading", batches("batch"), read),
         decoder("gzip", batches("gzip"), decompress::<1>),
         decoder("snappy", batches("snappy"), decompress::<2>),
@@ -88,6 +90,25 @@ fn produced(bytes: &[u8]) -> bool {
         assert_eq!(i32::try_from(count), Ok(header.record_count));
         true
     })
+}
+
+fn copied_batches() -> Vec<Vec<u8>> {
+    let abort = ControlRecord { marker: Marker::Abort, coordinator_epoch: 3 };
+    let marker = abort.to_batch(ProducerId::new(1), ProducerEpoch::new(0), TimestampMs::new(1));
+    [batches("batch"), vec![seal().to_vec(), marker.to_vec()]].concat()
+}
+
+fn copied(bytes: &[u8]) -> bool {
+    let bytes = Bytes::copy_from_slice(bytes);
+    if MirroredBatches::check(&bytes, None).is_err() {
+        return false;
+    }
+    // The log reads the marker of each batch that it appends.
+    for batch in BatchReader::new(bytes).map(Result::unwrap).filter(|it| it.header.is_idempotent())
+    {
+        ControlRecord::from_batch(&batch).unwrap();
+    }
+    true
 }
 
 fn read(bytes: &[u8]) -> bool {

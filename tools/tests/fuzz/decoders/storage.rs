@@ -65,11 +65,10 @@ pub(super) fn all() -> Vec<Decoder> {
 /// Sets the correct number of rows and the correct checksum.
 fn mend(bytes: &mut Vec<u8>) {
     const ROW_BYTES: usize = 46;
-    if bytes.len() < 10 {
-        return;
-    }
-    let rows = u32::try_from((bytes.len() - 10) / ROW_BYTES).unwrap();
-    bytes.truncate(10 + (bytes.len() - 10) / ROW_BYTES * ROW_BYTES);
+    let other_bytes = if bytes.starts_with(&[0, 2]) { 30 } else { 10 };
+    let Some(row_bytes) = bytes.len().checked_sub(other_bytes) else { return };
+    let rows = u32::try_from(row_bytes / ROW_BYTES).unwrap();
+    bytes.truncate(bytes.len() - row_bytes % ROW_BYTES);
     bytes[6..10].copy_from_slice(&rows.to_be_bytes());
     let crc = crc_fast::crc32_iscsi(&bytes[6..]);
     bytes[2..6].copy_from_slice(&crc.to_be_bytes());

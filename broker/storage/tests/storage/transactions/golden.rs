@@ -11,7 +11,7 @@ use thalweg_storage::{AbortedFile, FileKind, ProducerTable};
 
 use super::bench::{Bench, pair, permitted};
 
-fn golden(name: &str) -> Vec<u8> {
+pub(super) fn golden(name: &str) -> Vec<u8> {
     fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/transactions").join(name))
         .unwrap()
 }

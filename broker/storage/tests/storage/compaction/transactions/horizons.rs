@@ -4,6 +4,7 @@
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::batch::control::Marker::Abort;
+use thalweg_protocol::{LeaderEpoch, Offset};
 
 use super::pair::{NOT_KEPT, Pair};
 use super::replica::DELETE_RETENTION_MS;
@@ -15,17 +16,21 @@ const LARGE_MAP: usize = 1 << 20;
 /// The follower has the value of key 0 and an aborted record. Behind `keys` other keys it has
 /// copied their tombstone and marker. The second marker makes the first marker needless.
 fn returned_follower(keys: u8) -> Pair {
+    returned(keys, |pair| assert!(!pair.catch_up(), "the follower keeps its records"))
+}
+
+fn returned(keys: u8, copy: fn(&mut Pair)) -> Pair {
     let mut pair = Pair::new(1);
     pair.append(None, &[(0, Some(1))]);
     pair.append(Some(2), &[(255, Some(1))]);
-    pair.catch_up();
+    copy(&mut pair);
     let others: Vec<_> = (1..=keys).map(|key| (key, Some(1))).collect();
     others.chunks(30).for_each(|records| pair.append(None, records));
     pair.append(None, &[(0, None)]);
     pair.end(2, Abort);
     pair.end(2, Abort);
     pair.compact(NOT_KEPT);
-    assert!(!pair.catch_up(), "the follower keeps its records");
+    copy(&mut pair);
     pair.follower.roll();
     pair.now = pair.now.plus(DELETE_RETENTION_MS);
     pair
@@ -82,4 +87,26 @@ fn crash_at_any_sync_of_a_run_keeps_the_key_deleted() {
             break;
         }
     }
+}
+
+#[test]
+fn expired_horizon_of_a_source_keeps_the_key_deleted() {
+    for keys in 45..55 {
+        let mut pair = returned(keys, Pair::mirror);
+        assert_eq!(compact_follower(&mut pair, SMALL_MAP), (0, 0));
+        assert_eq!(pair.check(&pair.follower), Ok(()), "{keys} keys");
+    }
+}
+
+/// A follower that copies the log later must forget the same producers.
+#[test]
+fn seal_has_no_horizon() {
+    let mut pair = Pair::new(1);
+    pair.transaction(2, (0, 1), Abort);
+    pair.leader.log().append_seal(LeaderEpoch::FIRST, pair.now).unwrap();
+    (1..4).for_each(|value| pair.append(None, &[(0, Some(value))]));
+    assert_eq!(pair.compact_past_horizon(NOT_KEPT), 1, "vacuous: the marker is still there");
+    pair.catch_up();
+    assert_eq!(pair.follower.log().producers().last_seal(), Some(Offset::new(2)));
+    assert_eq!(pair.follower.consumed().len(), 1);
 }

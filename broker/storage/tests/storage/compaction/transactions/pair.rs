@@ -8,7 +8,7 @@ use thalweg_protocol::{
     LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerPair, Sequence, TimestampMs,
     TransactionNumber,
 };
-use thalweg_storage::{CheckedBatch, CompactionStats};
+use thalweg_storage::{CheckedBatch, CompactionStats, MirroredBatches};
 
 use super::model::{Model, Record};
 use super::replica::{DELETE_RETENTION_MS, Replica};
@@ -127,6 +127,16 @@ impl Pair {
             started_over |= self.fetch(1 << 20);
         }
         started_over
+    }
+
+    /// Lets the follower copy the rest of the log as a mirror does.
+    pub(super) fn mirror(&mut self) {
+        let (leader, mirror) = (self.leader.reader(), self.follower.log());
+        while mirror.log_end() < leader.log_end() {
+            let read = leader.read(mirror.log_end(), 1 << 20, leader.log_end(), true).unwrap();
+            let batches = MirroredBatches::check(read.bytes(), Some(read.next())).unwrap();
+            mirror.append_mirrored(&batches, false, LeaderEpoch::new(1_000_000), self.now).unwrap();
+        }
     }
 
     /// Compares a replica that has the whole log with the model.
