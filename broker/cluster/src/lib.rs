@@ -56,12 +56,12 @@ pub use cold_start::ColdStart;
 pub use controller::recover as plan_recovery;
 pub use controller::{
     ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica,
-    CreatedTopic, EDITS_MAX, EPOCHS_SKIPPED, Each, Extension, IsrChange, IsrMember, MoveAction,
-    MoveOrder, MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal,
-    RegisteredDirectory, Registration, RemovalReason, ReplacedRange, ReplicaReport,
-    RestoredCluster, RestoredTopic, Rules, SettingChange, StartRaise, TopicChange, TopicSelector,
-    TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection, check_finish, check_upgrade,
-    directory_for, first_producer_id, is_healthy, may_join_isr, plan_new_cluster, plan_restoration,
+    CreatedTopic, EDITS_MAX, Each, Extension, IsrChange, IsrMember, MoveAction, MoveOrder,
+    MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal, RegisteredDirectory,
+    Registration, RemovalReason, ReplacedRange, ReplicaReport, RestoredCluster, RestoredTopic,
+    Rules, SettingChange, StartRaise, TopicChange, TopicSelector, TopicSettings, USERS_MAX,
+    UpgradeTimer, VoterSelection, check_finish, check_upgrade, directory_for, first_producer_id,
+    is_healthy, may_join_isr, plan_new_cluster, plan_restoration,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
@@ -100,11 +100,11 @@ pub use metadata::record::{
     BrokerRemoved, CatalogBegun, CatalogWritten, ClusterCreated, ClusterRecovered,
     ControllerChanged, CredentialsChanged, DEFAULTS_SINCE, DirectoryAssigned, DirectoryRegistered,
     DrainChanged, FactorChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised,
-    METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE, OWNERS_SINCE, PartitionChanged,
-    PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUEUES_SINCE, QUORUM_SINCE,
-    QuotaChanged, Record, RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged,
-    StoreClaimChanged, StoreProblemChanged, TIERING_SINCE, TopicConfigChanged, TopicCreated,
-    TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
+    METADATA_VERSION, MIRRORS_SINCE, MetadataVersionRaised, OPERATIONS_SINCE, OWNERS_SINCE,
+    PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUEUES_SINCE,
+    QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, Record, RequestsAnswered, SaltKeyChosen,
+    SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged, TIERING_SINCE,
+    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

@@ -20,8 +20,8 @@ use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::field::{Field, variants};
 use crate::metadata::image::{Configs, Image, PartitionEpoch};
 use crate::metadata::record::{
-    ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, OPERATIONS_SINCE, OWNERS_SINCE,
-    QUEUES_SINCE, Record, TIERING_SINCE,
+    ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, MIRRORS_SINCE, OPERATIONS_SINCE,
+    OWNERS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE,
 };
 use crate::metadata::sickness::Sickness;
 use crate::metadata::tiering::{CatalogName, KnownCatalog, StoreProblem};
@@ -320,6 +320,10 @@ requests! {
             broker: BrokerId,
             problem: Option<StoreProblem>,
         } = 43 -> Done {},
+        /// Ends mirrors. Each succeeds or fails separately.
+        PromoteTopics {
+            names: Vec<String>,
+        } = 44 -> Promoted { end_epochs: Each<LeaderEpoch> },
     }
 }
 
@@ -380,6 +384,11 @@ variants! {
         Attached {
             attachment: Attachment,
         } = 13,
+        /// Mirrors were promoted.
+        Promoted {
+            /// The leader epoch that each promotion has started.
+            end_epochs: Each<LeaderEpoch>,
+        } = 14,
     }
 }
 
@@ -391,6 +400,7 @@ impl ControllerRequest {
         let needed = match self {
             Self::GrantProducerIds { .. } => OWNERS_SINCE,
             Self::ChangeGroupConfigs { .. } => QUEUES_SINCE,
+            Self::PromoteTopics { .. } => MIRRORS_SINCE,
             Self::RaiseStarts { .. }
             | Self::ExtendHeads { .. }
             | Self::BeginCatalog { .. }
@@ -552,6 +562,11 @@ impl ControllerRequest {
             }
             Self::ReportStore { broker, problem } => {
                 controller::report_store(image, *broker, *problem).map(done)
+            }
+            Self::PromoteTopics { names } => {
+                let mut plan = Plan::on(image);
+                let end_epochs = plan.each(names, |now, name| controller::promote(now, name))?;
+                Ok((plan.into_records(), ControllerResponse::Promoted { end_epochs }))
             }
             Self::ElectLeaders { leaders, unclean, pin } => {
                 let (records, leaders) = controller::elect_leaders(image, leaders, *unclean, *pin)?;

@@ -32,7 +32,8 @@ mod tiering;
 mod topic;
 mod topic_description;
 mod topic_entries;
-mod topic_kafka;
+mod topic_extras;
+mod topic_mirror;
 mod topic_resolution;
 mod topic_values;
 mod transactions;
@@ -49,7 +50,7 @@ pub use error::{ConfigError, ConfigErrors, Origin, TopicConfigError};
 pub use group_settings::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings, OffsetReset};
 pub use groups::{GroupRetention, GroupsConfig};
 pub use http::{HttpApiMode, SchemaRegistryConfig};
-pub use kafka::{Machine, counterparts_table, is_named_properties};
+pub use kafka::{Machine, Property, counterparts_table, is_named_properties, parse_properties};
 pub use likely_seconds::LikelySeconds;
 pub use listener::{Address, AddressError, Listener, Protocol, Voter};
 pub use opened::{METADATA_FOLDER, OPENED_FILE};
@@ -63,6 +64,8 @@ pub use tiering::TieringConfig;
 pub use topic::{REMOTE_STORAGE_ENABLE, TopicConfig};
 pub use topic_description::{DescribedSetting, SettingSource, TopicSources};
 pub use topic_entries::{ListEdit, TopicOverrides};
+pub use topic_extras::SCHEMA_REGISTRY;
+pub use topic_mirror::{MirrorSettings, MirrorState};
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,
 };

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::setting::Raw;
+use super::topic_mirror::MirrorSettings;
 use super::topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType, TopicValue,
     Unit,
@@ -45,11 +46,12 @@ macro_rules! topic_settings {
         #[derive(Clone, Debug, PartialEq)]
         pub struct TopicConfig {
             $( $(#[doc = $doc])+ pub $field: $type, )*
+            pub mirror: MirrorSettings,
         }
 
         impl Default for TopicConfig {
             fn default() -> Self {
-                Self { $( $field: $default, )* }
+                Self { $( $field: $default, )* mirror: MirrorSettings::default() }
             }
         }
 

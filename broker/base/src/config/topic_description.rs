@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::topic::{DURABILITY, TOPIC_KEYS, TopicConfig, TopicKey};
 use super::topic_entries::TopicOverrides;
-use super::topic_kafka::{FLUSH_MESSAGES, KAFKA_KEYS, KafkaKey};
+use super::topic_extras::{EXTRA_KEYS, ExtraKey, FLUSH_MESSAGES};
 use super::topic_values::SettingType;
 
 /// The source of a topic setting's value.
@@ -58,7 +58,7 @@ impl TopicSources {
         config
     }
 
-    /// All settings with their effective values in normal form, and those that only Kafka has if the topic sets them. Ordered by
+    /// All settings with their effective values in normal form, and those without a default if the topic sets them. Ordered by
     /// name.
     pub fn describe(&self) -> Vec<DescribedSetting> {
         self.describe_with(|key| self.own.contains_key(key.name), &self.own.normalized())
@@ -67,20 +67,20 @@ impl TopicSources {
     /// Like [`describe`](Self::describe), with all settings that Kafka 4 lists. The topic's own values are as they were
     /// written, because tools compare them with their files.
     pub fn describe_for_kafka(&self) -> Vec<DescribedSetting> {
-        let is_listed = |key: &KafkaKey| key.default.is_some() || self.own.contains_key(key.name);
+        let is_listed = |key: &ExtraKey| key.default.is_some() || self.own.contains_key(key.name);
         self.describe_with(is_listed, &self.own)
     }
 
     fn describe_with(
         &self,
-        is_listed: impl Fn(&KafkaKey) -> bool,
+        is_listed: impl Fn(&ExtraKey) -> bool,
         own: &TopicOverrides,
     ) -> Vec<DescribedSetting> {
         let config = self.resolve();
         let ours = TOPIC_KEYS.iter().map(|key| self.describe_ours(key, &config));
-        let kafkas = KAFKA_KEYS.iter().filter(|key| is_listed(key));
-        let kafkas = kafkas.map(|key| self.describe_kafkas(key, &config));
-        let mut described: Vec<_> = ours.chain(kafkas).collect();
+        let extras = EXTRA_KEYS.iter().filter(|key| is_listed(key));
+        let extras = extras.map(|key| self.describe_extra(key, &config));
+        let mut described: Vec<_> = ours.chain(extras).collect();
         for setting in &mut described {
             if let Some(value) = own.get(setting.key) {
                 setting.value.clone_from(value);
@@ -111,7 +111,7 @@ impl TopicSources {
         }
     }
 
-    fn describe_kafkas(&self, key: &KafkaKey, config: &TopicConfig) -> DescribedSetting {
+    fn describe_extra(&self, key: &ExtraKey, config: &TopicConfig) -> DescribedSetting {
         let mut described = DescribedSetting {
             key: key.name,
             value: key.default.unwrap_or_default().to_owned(),

@@ -7,7 +7,7 @@ use super::error::TopicConfigError;
 use super::nearest::nearest;
 use super::setting::{Raw, Refused};
 use super::topic::{DURABILITY, TOPIC_KEYS, TopicConfig, TopicKey};
-use super::topic_kafka::{FLUSH_MESSAGES, KAFKA_KEYS, KafkaKey};
+use super::topic_extras::{EXTRA_KEYS, ExtraKey, FLUSH_MESSAGES};
 use super::topic_values::{Durability, SettingType};
 
 /// How long an internal topic keeps obsolete records, and then their tombstones.
@@ -188,12 +188,12 @@ impl Deref for TopicOverrides {
 #[derive(Clone, Copy)]
 enum Named {
     Ours(&'static TopicKey),
-    Kafkas(&'static KafkaKey),
+    Extra(&'static ExtraKey),
 }
 
 impl Named {
     fn all() -> impl Iterator<Item = Self> {
-        TOPIC_KEYS.iter().map(Self::Ours).chain(KAFKA_KEYS.iter().map(Self::Kafkas))
+        TOPIC_KEYS.iter().map(Self::Ours).chain(EXTRA_KEYS.iter().map(Self::Extra))
     }
 
     fn find(name: &str) -> Option<Self> {
@@ -211,35 +211,35 @@ impl Named {
     const fn name(self) -> &'static str {
         match self {
             Self::Ours(key) => key.name,
-            Self::Kafkas(key) => key.name,
+            Self::Extra(key) => key.name,
         }
     }
 
     const fn kind(self) -> SettingType {
         match self {
             Self::Ours(key) => key.kind,
-            Self::Kafkas(key) => key.kind(),
+            Self::Extra(key) => key.kind(),
         }
     }
 
     fn default(self) -> String {
         match self {
             Self::Ours(key) => (key.default)(),
-            Self::Kafkas(key) => key.default.unwrap_or_default().to_owned(),
+            Self::Extra(key) => key.default.unwrap_or_default().to_owned(),
         }
     }
 
     fn normal(self, value: &str) -> Option<String> {
         match self {
             Self::Ours(key) => (key.normal)(&Raw::Loose(value.to_owned())),
-            Self::Kafkas(key) => key.normal(value),
+            Self::Extra(key) => key.normal(value),
         }
     }
 
     fn allowed(self) -> String {
         match self {
             Self::Ours(key) => key.allowed.to_owned(),
-            Self::Kafkas(key) => key.allowed(),
+            Self::Extra(key) => key.allowed(),
         }
     }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::error::TopicConfigError;
 use super::topic::{DURABILITY, SEGMENT_BYTES_MIN, TopicConfig};
 use super::topic_entries::TopicOverrides;
-use super::topic_kafka::{FLUSH_MESSAGES, INTERNAL_SEGMENT_BYTES, TIMESTAMP_DIFFERENCE};
+use super::topic_extras::{FLUSH_MESSAGES, INTERNAL_SEGMENT_BYTES, TIMESTAMP_DIFFERENCE};
+use super::topic_mirror::{MirrorSettings, MirrorState};
 use super::topic_values::Durability;
 
 impl TopicConfig {
@@ -20,9 +21,14 @@ impl TopicConfig {
         config
     }
 
-    /// Applies `entries`, including those of Kafka's settings that stand for others.
+    pub fn is_mirror(&self) -> bool {
+        self.mirror.state == MirrorState::Mirror
+    }
+
+    /// Applies `entries`, including those of Kafka's settings that stand for others. The topic's own entries come last.
     pub(super) fn apply(&mut self, entries: &BTreeMap<String, String>) {
         self.overlay(entries);
+        self.mirror = MirrorSettings::of(entries);
         let number = |name: &str| entries.get(name)?.trim().parse::<i64>().ok();
         if let Some(messages) = number(FLUSH_MESSAGES)
             && !entries.contains_key(DURABILITY)

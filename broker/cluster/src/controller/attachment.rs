@@ -9,9 +9,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::mirror::EPOCHS_SKIPPED;
 use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
 
-use super::partition_draft::{EPOCHS_SKIPPED, PartitionDraft};
+use super::partition_draft::PartitionDraft;
 use super::placement::{Placement, index};
 use super::plan::Plan;
 use super::topic_settings::TopicSettings;

@@ -7,9 +7,10 @@
 use std::sync::Arc;
 
 use thalweg_base::config::Defaults;
+use thalweg_protocol::mirror::EPOCHS_SKIPPED;
 use thalweg_protocol::{BrokerId, ClusterId, DirectoryId};
 
-use super::partition_draft::{EPOCHS_SKIPPED, PartitionDraft};
+use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
 use super::{Refusal, attachment, producer_ids};
 use crate::metadata::image::{Image, MIN_INSYNC_REPLICAS, Replica, Topic};

@@ -14,14 +14,12 @@
 //! An electable replica is also *recovering* from the start of its broker until it leads or joins the ISR.
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::mirror::EPOCHS_SKIPPED;
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, Offset, TopicId};
 
 use crate::metadata::image::{Partition, Replica, ReplicaEnd, Topic};
 use crate::metadata::moves::Move;
 use crate::metadata::record::{PartitionChanged, Record};
-
-/// Added to the leader epoch at a recovery: more epochs than the lost metadata changes can have started.
-pub const EPOCHS_SKIPPED: i32 = 1_000_000;
 
 /// The planned entry of one partition.
 #[derive(Debug)]
@@ -299,6 +297,11 @@ impl<'a> PartitionDraft<'a> {
     /// Lets the leader continue in a new epoch: reports of replicas from the previous one no longer count.
     pub(super) const fn begin_epoch(&mut self) {
         self.new.leader_epoch = self.old.leader_epoch.next();
+    }
+
+    /// Like [`begin_epoch`](Self::begin_epoch), with a higher epoch that several partitions share.
+    pub(super) fn skip_to_epoch(&mut self, epoch: LeaderEpoch) {
+        self.new.leader_epoch = epoch.max(self.old.leader_epoch.next());
     }
 
     /// Increases the partition epoch: a leader's proposal for the previous one becomes stale.

@@ -89,6 +89,8 @@ pub enum Refusal {
         "topic {name}: {setting} needs metadata version {needed}, but the cluster has version {found}: once all brokers run this release, raise it with `thalweg cluster upgrade`; no broker can be downgraded after that"
     )]
     ConfigNotUpgraded { name: TopicName, setting: String, found: u16, needed: u16 },
+    #[error("topic {name} is no mirror, so it needs no promotion")]
+    NotMirror { name: TopicName },
     /// The broker belongs to another cluster.
     #[error("broker {broker} belongs to cluster {found}, this is cluster {expected}")]
     ForeignCluster {
@@ -337,6 +339,7 @@ impl Refusal {
             Self::ReplicationFactor { .. } | Self::OtherFactor { .. } => {
                 ErrorCode::InvalidReplicationFactor
             }
+            Self::NotMirror { .. } => ErrorCode::NotMirror,
             Self::Placement { .. } => ErrorCode::InvalidPlacement,
             Self::Config { .. }
             | Self::ConfigNotUpgraded { .. }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use thalweg_base::config::{Defaults, TopicOverrides};
+use thalweg_protocol::mirror::{EPOCHS_SKIPPED, MIRROR_SOURCE};
 use thalweg_protocol::{
     BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, ProducerId, TimestampMs,
     TopicId, TopicName,
@@ -13,7 +14,6 @@ use thalweg_protocol::{
 
 use super::cluster_settings::change_settings;
 use super::group_configs::change_group_configs;
-use super::partition_draft::EPOCHS_SKIPPED;
 use super::plan::Plan;
 use super::registration::{RegisteredDirectory, Registration, register};
 use super::{OFFSETS_TOPIC, Refusal, Rules, TopicSettings, attachment, producer_ids};
@@ -68,12 +68,13 @@ impl RestoredTopic {
         }
     }
 
-    /// The settings as the metadata stores them while the topic has one replica.
+    /// The settings as the metadata stores them while the topic has one replica. A restored mirror accepts writes.
     pub fn configs(&self) -> Configs {
         let is_kept = |(name, _): &(String, String)| TopicSettings::keeps_default(name);
         let (kept, mut own): (Configs, Configs) =
             self.defaults.clone().into_iter().partition(is_kept);
         own.extend(self.settings.clone());
+        own.remove(MIRROR_SOURCE);
         let mut settings = TopicSettings::new(&TopicOverrides::new(), self.is_internal());
         (settings.sources.own, settings.sources.kept) = (TopicOverrides::stored(own), kept);
         settings.keep_defaults(usize::from(self.factor.replicas));

@@ -9,6 +9,7 @@ mod drain;
 mod elections;
 mod factor;
 mod isr;
+mod mirrors;
 mod moves;
 mod new_cluster;
 mod placement;

@@ -11,7 +11,7 @@ use super::plan::Plan;
 use super::topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
-use super::{Refusal, Rules, configs, factor, manual_placement, replicas};
+use super::{Refusal, Rules, configs, factor, manual_placement, mirrors, registry_topic, replicas};
 use crate::metadata::image::{Configs, Factor, Image, MIN_INSYNC_REPLICAS, Partition, Topic};
 use crate::metadata::record::{PartitionsAdded, Record, TopicCreated, TopicDeleted};
 
@@ -53,6 +53,9 @@ pub(crate) fn create(
     };
     let replicas = partitions.first().map_or(1, |partition| partition.replicas.len());
     let configs = configs::of_new_topic(image, &name, replicas, asked, rules)?;
+    mirrors::check_new(image, &name, &configs)?;
+    let partitions = mirrors::with_initial_epoch(partitions, &configs);
+    registry_topic::check(image, &name, partitions.len(), &configs)?;
     load.recount(&[], &partitions);
     let created = CreatedTopic {
         id,
@@ -159,6 +162,8 @@ pub(crate) fn alter(
     // Plan this even if no settings change: the minimum in force depends on the number of replicas.
     let altered = Arc::clone(find(plan.image(), &asked.name)?);
     let configs = configs::altered(image, topic, &altered, asked, rules)?;
+    let configs = mirrors::keep_settings(topic, asked, configs)?;
+    registry_topic::check(image, &topic.name, altered.partitions.len(), &configs)?;
     plan.add(replicas::reconfigure(&altered, configs, rules))?;
     if how == FactorChange::ByMoves {
         replicas::raise_minimum(&mut plan, topic.id, rules)?;
@@ -179,6 +184,7 @@ pub(crate) fn delete(
     if topic.internal {
         return Err(Refusal::Internal { name: topic.name.clone(), action: "deleted" });
     }
+    registry_topic::check_deletion(topic)?;
     Ok((vec![TopicDeleted { topic: topic.id }.into()], topic.id))
 }
 
@@ -244,6 +250,7 @@ fn grow(
         let lists = &asked.new_replicas;
         manual_placement::place(image, &topic.name, &placement, has, lists, Some(replicas))?
     };
+    let partitions = mirrors::with_initial_epoch(partitions, &topic.configs);
     Ok(Some(PartitionsAdded { topic: topic.id, partitions }.into()))
 }
 

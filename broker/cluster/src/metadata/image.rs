@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_base::config::REMOTE_STORAGE_ENABLE;
+use thalweg_base::config::{MirrorSettings, MirrorState, REMOTE_STORAGE_ENABLE, SCHEMA_REGISTRY};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
     TopicId, TopicName, TopicPartition, number,
@@ -45,6 +45,10 @@ pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 /// A topic's stored settings, by name. `controller/topic_settings.rs` explains the entries.
 pub type Configs = BTreeMap<String, String>;
+
+pub(crate) fn is_switched_on(configs: &Configs, setting: &str) -> bool {
+    configs.get(setting).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+}
 
 fields! {
     /// The address for clients of one listener of a broker.
@@ -325,9 +329,21 @@ impl Topic {
 
     /// Whether its older records are in the store. No default applies here.
     pub fn is_tiered(&self) -> bool {
-        self.configs
-            .get(REMOTE_STORAGE_ENABLE)
-            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+        is_switched_on(&self.configs, REMOTE_STORAGE_ENABLE)
+    }
+
+    /// Whether the built-in schema registry owns it.
+    pub fn is_registry(&self) -> bool {
+        is_switched_on(&self.configs, SCHEMA_REGISTRY)
+    }
+
+    pub fn mirror(&self) -> MirrorSettings {
+        MirrorSettings::of(&self.configs)
+    }
+
+    /// Whether only copiers write to it.
+    pub fn is_mirror(&self) -> bool {
+        self.mirror().state == MirrorState::Mirror
     }
 
     /// The ids of its partitions.

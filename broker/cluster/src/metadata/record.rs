@@ -57,6 +57,12 @@ pub const QUEUES_SINCE: u16 = 5;
 /// The first version with tiered topics.
 pub const TIERING_SINCE: u16 = 5;
 
+/// The first version with the schema registry.
+pub const REGISTRY_SINCE: u16 = 5;
+
+/// The first version with mirrors, seals and copied commits.
+pub const MIRRORS_SINCE: u16 = 5;
+
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;
 

@@ -14,7 +14,11 @@ fn restore(producer_max: i64, now: TimestampMs) -> Image {
         id: TopicId::from_bytes([7; 16]),
         name: TopicName::new("t").unwrap(),
         factor: Factor { replicas: 5, is_automatic: false },
-        settings: entries(&[("segment.ms", "60000")]),
+        settings: entries(&[
+            ("segment.ms", "60000"),
+            ("mirror.source", "a/b"),
+            ("mirror.first.epoch", "1000000"),
+        ]),
         defaults: entries(&[("min.insync.replicas", "3"), ("retention.ms", "-1")]),
         leader_epochs: vec![LeaderEpoch::new(2_000_000)],
     };
@@ -44,6 +48,7 @@ fn restored_topic_takes_writes_and_keeps_its_settings() {
         (config.min_insync_replicas, config.retention_ms, config.segment_ms),
         (3, -1, 60_000)
     );
+    assert!(!topic.is_mirror() && topic.mirror().is_foreign(LeaderEpoch::new(7)));
     let partition = &topic.partitions[0];
     assert_eq!((partition.leader, image.sole_controller()), (id(4), id(4)));
     assert!(partition.leader_epoch.get() > 2_000_000);

@@ -33,7 +33,7 @@ impl Cluster {
         }
     }
 
-    fn apply_records(&mut self, records: &[Record]) {
+    pub(super) fn apply_records(&mut self, records: &[Record]) {
         let (index, term) = (self.image.index().next(), self.image.term());
         self.image = self.image.with_entry(index, term, records).unwrap();
     }
@@ -42,7 +42,7 @@ impl Cluster {
         self.image.tiering().head(at(0)).unwrap()
     }
 
-    fn raise_start(&mut self, epoch: i32, start: i64) -> bool {
+    pub(super) fn raise_start(&mut self, epoch: i32, start: i64) -> bool {
         let (leader_epoch, log_start) = (LeaderEpoch::new(epoch), Offset::new(start));
         let raises = vec![StartRaise { partition: at(0), leader_epoch, log_start }];
         self.accepts_change(&ControllerRequest::RaiseStarts { raises })

@@ -15,7 +15,7 @@ fn create(cluster: &mut Cluster, topic: NewTopic) -> Result<(), Refusal> {
     }
 }
 
-fn alter(cluster: &mut Cluster, change: TopicChange) -> Result<(), Refusal> {
+pub(super) fn alter(cluster: &mut Cluster, change: TopicChange) -> Result<(), Refusal> {
     let request = ControllerRequest::AlterTopics { changes: vec![change], validate_only: false };
     match cluster.submit(&request)? {
         ControllerResponse::Each { mut results } => results.pop().unwrap(),
@@ -34,7 +34,7 @@ fn delete_selected(cluster: &mut Cluster, topic: TopicSelector) -> Each<TopicId>
     }
 }
 
-fn change(partitions: Option<i32>, configs: &[(&str, Option<&str>)]) -> TopicChange {
+pub(super) fn change(partitions: Option<i32>, configs: &[(&str, Option<&str>)]) -> TopicChange {
     let owned =
         |(key, value): &(&str, Option<&str>)| ((*key).to_owned(), value.map(str::to_owned).into());
     let configs = configs.iter().map(owned).collect();

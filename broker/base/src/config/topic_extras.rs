@@ -1,8 +1,18 @@
-//! The topic settings that only Kafka 3 or 4 has. Its clients and tools may use them, as far as their promises are kept.
+//! The topic settings that can have no default for all topics: those that only Kafka 3 or 4 has, those of mirrors, and
+//! `schema.registry`.
 //!
-//! Most have no effect. `topic_resolution.rs` applies the three that stand for settings of Thalweg.
+//! Kafka's clients and tools may use its settings, as far as their promises are kept. Most have no effect.
+//! `topic_resolution.rs` applies the three that stand for settings of Thalweg.
+
+use thalweg_protocol::mirror::{MIRROR_END_EPOCH, MIRROR_FIRST_EPOCH, MIRROR_SOURCE};
 
 use super::topic_values::SettingType;
+
+/// Leaves room for the elections and recoveries of a mirror.
+const FIRST_EPOCH_MAX: i32 = 2_000_000_000;
+
+/// The setting that gives `_schemas` to the built-in schema registry.
+pub const SCHEMA_REGISTRY: &str = "schema.registry";
 
 pub(super) const FLUSH_MESSAGES: &str = "flush.messages";
 pub(super) const INTERNAL_SEGMENT_BYTES: &str = "internal.segment.bytes";
@@ -20,11 +30,13 @@ enum Values {
     Replicas,
     /// A release of Kafka, such as `2.8` or `3.0-IV1`.
     Release,
+    /// Any text that is not empty.
+    Text,
 }
 
-/// One of Kafka's settings.
+/// The declaration of a setting.
 #[derive(Debug)]
-pub(super) struct KafkaKey {
+pub(super) struct ExtraKey {
     pub(super) name: &'static str,
     values: Values,
     /// `None` if Kafka 4 does not list the setting. It is then described only for topics that set it.
@@ -37,7 +49,7 @@ const ONE_FORMAT: &str = "Without effect: all batches have the format of Kafka 0
 
 /// The settings ordered by name.
 #[rustfmt::skip]
-pub(super) const KAFKA_KEYS: &[KafkaKey] = &[
+pub(super) const EXTRA_KEYS: &[ExtraKey] = &[
     key("compression.lz4.level", Values::Int(1, 17), Some("9"), "Without effect: Thalweg compresses lz4 at its fastest level."),
     key("errors.deadletterqueue.group.enable", Values::Boolean, None, "Without effect: any topic that is not compacted may take the dead letters of queues."),
     key("file.delete.delay.ms", Values::Long(0), Some("60000"), "Without effect: a deleted segment frees its space once nobody reads it."),
@@ -48,6 +60,10 @@ pub(super) const KAFKA_KEYS: &[KafkaKey] = &[
     key("message.downconversion.enable", Values::Boolean, None, ONE_FORMAT),
     key("message.format.version", Values::Release, None, ONE_FORMAT),
     key(TIMESTAMP_DIFFERENCE, Values::Long(0), None, "The limit for timestamps in each direction for which the topic sets no other, in ms."),
+    key(MIRROR_END_EPOCH, Values::Int(0, i32::MAX), None, "The leader epoch that the promotion of this mirror has started. Cannot be set."),
+    key(MIRROR_FIRST_EPOCH, Values::Int(0, FIRST_EPOCH_MAX), None, "The first leader epoch of this mirror; lower epochs are those of its source. Cannot be changed."),
+    key(MIRROR_SOURCE, Values::Text, None, "The source of which this topic is a read-only mirror, until `thalweg migrate promote` removes the setting."),
+    key(SCHEMA_REGISTRY, Values::Boolean, None, "Whether the built-in schema registry owns this topic, which then refuses producers. Only for _schemas."),
     key("segment.index.bytes", Values::Int(4, i32::MAX), Some("10485760"), "Without effect: indexes grow with their segments."),
     key("segment.jitter.ms", Values::Long(0), Some("0"), "Without effect: a segment is closed when segment.ms or segment.bytes is reached."),
 ];
@@ -57,18 +73,18 @@ const fn key(
     values: Values,
     default: Option<&'static str>,
     doc: &'static str,
-) -> KafkaKey {
-    KafkaKey { name, values, default, doc }
+) -> ExtraKey {
+    ExtraKey { name, values, default, doc }
 }
 
-impl KafkaKey {
+impl ExtraKey {
     pub(super) const fn kind(&self) -> SettingType {
         match self.values {
             Values::Int(..) => SettingType::Int,
             Values::Long(_) => SettingType::Long,
             Values::Boolean => SettingType::Boolean,
             Values::Replicas => SettingType::List,
-            Values::Release => SettingType::Text,
+            Values::Release | Values::Text => SettingType::Text,
         }
     }
 
@@ -88,6 +104,7 @@ impl KafkaKey {
             Values::Boolean => word(&["true", "false"]),
             Values::Replicas => is_replica_list(text).then(|| text.to_owned()),
             Values::Release => is_release(text).then(|| text.to_owned()),
+            Values::Text => (!text.is_empty()).then(|| text.to_owned()),
         }
     }
 
@@ -99,6 +116,7 @@ impl KafkaKey {
             Values::Boolean => "true or false".to_owned(),
             Values::Replicas => "\"*\" or a list of partition:broker (such as 0:1,1:2)".to_owned(),
             Values::Release => "a release of Kafka (such as 2.8 or 3.0-IV1)".to_owned(),
+            Values::Text => "a text that is not empty".to_owned(),
         }
     }
 }

@@ -1,0 +1,108 @@
+//! Mirrors: the checks of their settings, the leader epochs of their partitions, and their promotion.
+//!
+//! Only a creation sets `mirror.source` and `mirror.first.epoch`. Only a promotion removes the former and sets
+//! `mirror.end.epoch`. Otherwise a tool that manages settings could end a mirror, or make a topic read-only.
+
+use std::sync::Arc;
+
+use thalweg_base::config::{MirrorSettings, MirrorState, TopicConfigError};
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::mirror::{
+    MIRROR_END_EPOCH, MIRROR_FIRST_EPOCH, MIRROR_SETTINGS, MIRROR_SOURCE,
+};
+use thalweg_protocol::{LeaderEpoch, TopicName};
+
+use super::partition_draft::PartitionDraft;
+use super::{Refusal, TopicChange};
+use crate::metadata::image::{Configs, Image, Partition, Topic};
+use crate::metadata::record::{MIRRORS_SINCE, Record, TopicConfigChanged};
+
+/// Checks the settings of a new topic.
+pub(super) fn check_new(image: &Image, name: &TopicName, configs: &Configs) -> Result<(), Refusal> {
+    let has = |setting: &str| configs.contains_key(setting);
+    if !MIRROR_SETTINGS.into_iter().any(has) {
+        return Ok(());
+    }
+    let (found, needed) = (image.metadata_version(), MIRRORS_SINCE);
+    if found < needed {
+        let (name, setting) = (name.clone(), "a mirror".to_owned());
+        return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
+    }
+    if has(MIRROR_SOURCE) && has(MIRROR_FIRST_EPOCH) && !has(MIRROR_END_EPOCH) {
+        return Ok(());
+    }
+    Err(refuse(
+        name,
+        format!(
+            "a new mirror has {MIRROR_SOURCE} and {MIRROR_FIRST_EPOCH}, but no {MIRROR_END_EPOCH}: let `thalweg migrate` \
+             create it, or leave these settings out"
+        ),
+    ))
+}
+
+/// Keeps the settings of a mirror in `altered`, the result of a request. Refuses a request that names another value.
+pub(super) fn keep_settings(
+    topic: &Topic,
+    asked: &TopicChange,
+    mut altered: Configs,
+) -> Result<Configs, Refusal> {
+    if planted(Defect::AlterDropsMirror) {
+        return Ok(altered);
+    }
+    for setting in MIRROR_SETTINGS {
+        let old = topic.configs.get(setting);
+        if altered.get(setting) != old && asked.configs.iter().any(|(key, _)| key == setting) {
+            let reason = format!(
+                "{setting} cannot be changed: `thalweg migrate` creates mirrors, and `thalweg migrate promote` ends them"
+            );
+            return Err(refuse(&topic.name, reason));
+        }
+        altered.extend(old.map(|value| (setting.to_owned(), value.clone())));
+    }
+    Ok(altered)
+}
+
+/// New partitions of a topic with these settings. In a mirror their leader epochs are above those of the source.
+pub(super) fn with_initial_epoch(
+    mut partitions: Vec<Arc<Partition>>,
+    configs: &Configs,
+) -> Vec<Arc<Partition>> {
+    let epoch = MirrorSettings::of(configs).initial_epoch();
+    for partition in partitions.iter_mut().filter(|it| it.leader_epoch < epoch) {
+        Arc::make_mut(partition).leader_epoch = epoch;
+    }
+    partitions
+}
+
+/// Ends a mirror and starts the same leader epoch in all its partitions, in one change. Returns that epoch.
+pub(crate) fn promote(image: &Image, name: &str) -> Result<(Vec<Record>, LeaderEpoch), Refusal> {
+    let topic =
+        image.topic_named(name).ok_or_else(|| Refusal::UnknownTopic { name: name.to_owned() })?;
+    match topic.mirror().state {
+        MirrorState::Never => return Err(Refusal::NotMirror { name: topic.name.clone() }),
+        MirrorState::Promoted { end_epoch } => return Ok((Vec::new(), end_epoch)),
+        MirrorState::Mirror => {}
+    }
+    if image.tiering().is_awaiting(topic.id) {
+        // The settings in the catalog would undo the promotion.
+        let reason = "a mirror cannot be promoted while it awaits the store: run `thalweg remote attach` first";
+        return Err(refuse(&topic.name, reason.to_owned()));
+    }
+    let epochs = topic.partitions.iter().map(|partition| partition.leader_epoch);
+    let end_epoch = epochs.fold(topic.mirror().initial_epoch(), Ord::max).next();
+    let changes = [
+        (MIRROR_SOURCE.to_owned(), None),
+        (MIRROR_END_EPOCH.to_owned(), Some(end_epoch.to_string())),
+    ];
+    let mut records = vec![TopicConfigChanged { topic: topic.id, changes: changes.into() }.into()];
+    for partition in &topic.partitions {
+        let mut draft = PartitionDraft::new(topic, partition);
+        draft.skip_to_epoch(end_epoch);
+        records.extend(draft.finish());
+    }
+    Ok((records, end_epoch))
+}
+
+fn refuse(name: &TopicName, reason: String) -> Refusal {
+    Refusal::Config { name: name.clone(), reason: TopicConfigError::Together(reason) }
+}
