@@ -1,7 +1,7 @@
 //! The errors of a partition, with the codes for clients.
 
 use thalweg_protocol::batch::BatchError;
-use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicName, TopicPartition};
 use thalweg_storage::checkpoint::CheckpointError;
 use thalweg_storage::{AppendError, LogError, ReadError};
 
@@ -154,6 +154,23 @@ pub enum PartitionError {
         /// The directories that refuse it, with their reasons.
         reason: String,
     },
+    /// Only copiers write to a mirror.
+    #[error(
+        "topic {topic} is a read-only mirror: write to its source, or end the copying with `thalweg migrate promote {topic}`"
+    )]
+    ReadOnlyMirror { topic: TopicName },
+    /// No coordinator enlists a mirror, so this leader has missed the promotion, and another leader may have the transaction.
+    #[error(
+        "{name}: this leader does not know of the mirror's promotion yet; send the marker again"
+    )]
+    MarkerOnMirror { name: String },
+    #[error("{name}: the topic was promoted, or has never been a mirror; nothing more is copied")]
+    NotMirror { name: String },
+    /// The append is a repetition, or another copier was faster.
+    #[error(
+        "{name}: the mirror ends at offset {log_end}, not at the expected end; nothing was written"
+    )]
+    UnexpectedEnd { name: String, log_end: Offset },
     /// The batch is invalid.
     #[error("{name}: {error}")]
     Batch { name: String, error: BatchError },
@@ -202,6 +219,7 @@ impl PartitionError {
             | Self::DiskHangs { .. }
             | Self::Repairing { .. }
             | Self::StartNotCommitted { .. }
+            | Self::MarkerOnMirror { .. }
             | Self::Unchecked { .. } => ErrorCode::LeaderNotAvailable,
             Self::NotLeader { leader, .. } if *leader == BrokerId::NONE => {
                 ErrorCode::LeaderNotAvailable
@@ -214,6 +232,9 @@ impl PartitionError {
             Self::NotEnoughReplicas { .. } => ErrorCode::NotEnoughReplicas,
             Self::Truncated { .. } => ErrorCode::LogTruncated,
             Self::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
+            Self::ReadOnlyMirror { .. } => ErrorCode::ReadOnlyMirror,
+            Self::NotMirror { .. } => ErrorCode::NotMirror,
+            Self::UnexpectedEnd { .. } => ErrorCode::UnexpectedEnd,
             Self::Batch { error, .. } => error.code(),
             Self::BothDamaged { .. } => ErrorCode::Corrupt,
             Self::StillElectable { .. }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use thalweg_base::config::{self, BrokerConfig, StoredCompression, TopicConfig};
+use thalweg_base::config::{self, BrokerConfig, MirrorSettings, StoredCompression, TopicConfig};
 use thalweg_protocol::batch::{Compression, TimestampType};
 use thalweg_storage::{CompactionOptions, LogOptions, RetentionLimits};
 
@@ -53,6 +53,8 @@ pub struct Settings {
     pub codec: Option<Codec>,
     /// `None` unless the topic is tiered.
     pub tiering: Option<TierSettings>,
+    /// A leader takes the state from its [`Leadership`](crate::Leadership) instead.
+    pub mirror: MirrorSettings,
 }
 
 impl Settings {
@@ -100,12 +102,22 @@ impl Settings {
                 retention: retention(topic),
                 uploads: !topic.remote_log_copy_disable,
             }),
+            mirror: topic.mirror,
             log,
         }
     }
 }
 
+/// The limits for the whole log. A mirror has none: its copier follows the log start of the source.
 fn retention(topic: &TopicConfig) -> RetentionLimits {
+    if topic.is_mirror() {
+        RetentionLimits { ms: None, bytes: None }
+    } else {
+        configured_retention(topic)
+    }
+}
+
+fn configured_retention(topic: &TopicConfig) -> RetentionLimits {
     let deletes = topic.cleanup_policy.deletes();
     RetentionLimits {
         ms: (deletes && topic.retention_ms >= 0).then_some(topic.retention_ms),
@@ -116,11 +128,14 @@ fn retention(topic: &TopicConfig) -> RetentionLimits {
 /// The limits for the records on the disk.
 fn local_retention(topic: &TopicConfig) -> RetentionLimits {
     const AS_RETENTION: i64 = -2;
-    let mut limits = retention(topic);
-    if topic.remote_storage_enable && topic.local_retention_ms != AS_RETENTION {
+    if !topic.remote_storage_enable {
+        return retention(topic);
+    }
+    let mut limits = configured_retention(topic);
+    if topic.local_retention_ms != AS_RETENTION {
         limits.ms = Some(topic.local_retention_ms).filter(|ms| *ms >= 0);
     }
-    if topic.remote_storage_enable && topic.local_retention_bytes != AS_RETENTION {
+    if topic.local_retention_bytes != AS_RETENTION {
         limits.bytes = u64::try_from(topic.local_retention_bytes).ok();
     }
     limits
@@ -155,6 +170,7 @@ fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
         producers_max: usize::try_from(broker.limits.producers_per_partition_max)
             .unwrap_or(usize::MAX),
         producer_expiration_ms: topic.producer_id_expiration_ms,
+        tracks_origin: topic.mirror.first_epoch.is_some(),
         ..LogOptions::default()
     }
 }

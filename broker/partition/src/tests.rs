@@ -6,6 +6,7 @@ mod follower_reads;
 mod full_disk;
 mod gathering;
 mod hanging;
+mod mirror;
 mod node;
 mod tiering;
 mod transactions;

@@ -335,6 +335,7 @@ impl Assignment {
                 insync_replicas_min: wanted.topic.insync_replicas_min(),
                 awaits_sync: entry.awaits_sync,
                 unclean_epoch: entry.unclean_epoch,
+                mirror: wanted.topic.mirror().state,
             };
             (partition.lead(&leadership, now), BrokerId::NONE)
         } else {

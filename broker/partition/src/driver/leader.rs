@@ -28,12 +28,29 @@ impl<'a> Growth<'a> {
 }
 
 impl Partition {
-    /// Locks the log if this replica leads, and returns its epoch. An append that `waits` for its commit also needs enough
-    /// in-sync replicas.
+    /// Locks the log for any writer but a copier, and returns the leader epoch. An append that `waits` for its commit also
+    /// needs enough in-sync replicas.
     pub(crate) fn lock_for_append(
-        &self,
+        self: &Arc<Self>,
         leader_epoch: LeaderEpoch,
         waits: bool,
+    ) -> Result<(LockedLog<'_>, LeaderEpoch), PartitionError> {
+        let (log, epoch) = self.lock_as_leader(leader_epoch)?;
+        self.check_is_no_mirror()?;
+        if self.needs_seal(&log, epoch) {
+            self.seal(log, epoch)?;
+            return self.lock_for_append(leader_epoch, waits);
+        }
+        if waits {
+            self.check_can_commit()?;
+        }
+        Ok((log, epoch))
+    }
+
+    /// Locks the log if this replica leads, and returns its epoch.
+    pub(crate) fn lock_as_leader(
+        &self,
+        leader_epoch: LeaderEpoch,
     ) -> Result<(LockedLog<'_>, LeaderEpoch), PartitionError> {
         if !self.log.is_poisoned() {
             // Check before waiting for the lock: a hanging disk may block it long after another broker has taken over.
@@ -42,15 +59,15 @@ impl Partition {
         let log = self.lock_log()?;
         let epoch = self.check_leads(leader_epoch)?;
         self.check_state_is_whole()?;
-        if waits {
-            // If all disks are full, the followers have left the ISR. Name the cause.
-            let cause = |error| match self.dir().refusal() {
-                Some(refusal) => self.append_failed(refusal.into()),
-                None => error,
-            };
-            self.check_in_sync().map_err(cause)?;
-        }
         Ok((log, epoch))
+    }
+
+    pub(crate) fn check_can_commit(&self) -> Result<(), PartitionError> {
+        // If all disks are full, the followers have left the ISR. Name the cause.
+        self.check_in_sync().map_err(|error| match self.dir().refusal() {
+            Some(refusal) => self.append_failed(refusal.into()),
+            None => error,
+        })
     }
 
     /// Reports the log end to the replica, unlocks the log, and has new records synced and copied. Returns a future that

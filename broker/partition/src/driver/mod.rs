@@ -12,6 +12,8 @@ pub(crate) mod follower_reads;
 pub(crate) mod gathering;
 pub(crate) mod leader;
 pub(crate) mod log_lock;
+pub(crate) mod mirror;
+pub(crate) mod mirror_state;
 pub(crate) mod partition;
 pub(crate) mod read;
 pub(crate) mod recompression;

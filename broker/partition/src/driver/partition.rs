@@ -1,6 +1,6 @@
 //! The driver of one replica: its log and the pure [`Replica`], each under a mutex, and the values that they publish.
 //!
-//! Its operations are in `append.rs`, `read.rs`, `role.rs` and `transactions.rs`.
+//! Its operations are in `append.rs`, `read.rs`, `role.rs`, `transactions.rs` and `mirror.rs`.
 
 mod tier;
 
@@ -22,6 +22,7 @@ use thalweg_storage::{
     Urgency,
 };
 
+use super::mirror_state::PublishedMirrorState;
 use super::waiters::Waiters;
 use crate::disk::announced::Announced;
 use crate::disk::directory::Directory;
@@ -93,6 +94,8 @@ pub struct Partition {
     pub(crate) leading: AtomicI32,
     /// The log end at the start of that epoch.
     pub(crate) epoch_start: AtomicI64,
+    /// From the same image as that epoch.
+    pub(crate) mirror: PublishedMirrorState,
     /// Whether other replicas follow this leader.
     pub(crate) has_followers: AtomicBool,
     /// Whether this replica is outside the ISR. It joins with a synced log, even in a `replicated` topic.
@@ -126,6 +129,7 @@ impl Partition {
     pub fn new(parts: Parts) -> Self {
         let reader = parts.log.reader();
         let high_watermark = parts.high_watermark.min(reader.log_end()).max(reader.local_start());
+        let mirror = PublishedMirrorState::new(parts.settings.mirror.state);
         Self {
             at: parts.at,
             topic: parts.topic,
@@ -142,6 +146,7 @@ impl Partition {
             high_watermark: AtomicI64::new(high_watermark.get()),
             leading: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
             epoch_start: AtomicI64::new(i64::MIN),
+            mirror,
             has_followers: AtomicBool::new(false),
             is_joining: AtomicBool::new(false),
             has_caught_up: AtomicBool::new(false),

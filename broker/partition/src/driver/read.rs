@@ -312,6 +312,8 @@ impl Partition {
 
     /// Like [`Partition::epoch_end`], but the current epoch counts even before its first record, and so do earlier epochs of a
     /// log without records. `None` only for an epoch that has not begun, and for -1.
+    ///
+    /// An epoch of a mirror's source ends at the log end, so that a consumer that has stored it keeps its position.
     pub fn leadership_end(
         &self,
         wanted: LeaderEpoch,
@@ -323,7 +325,8 @@ impl Partition {
         }
         // Read the log end first. Otherwise an earlier epoch of an empty log could end behind a new record.
         let log_end = self.reader.log_end();
-        let found = self.reader.epoch_end(wanted).filter(|_| wanted < current);
+        let has_ended = wanted < current && !self.is_foreign(wanted);
+        let found = self.reader.epoch_end(wanted).filter(|_| has_ended);
         Ok(Some(found.map_or((wanted, log_end), |found| (found.epoch, found.end))))
     }
 
@@ -351,7 +354,10 @@ impl Partition {
             return Ok(());
         }
         match self.reader.epoch_end(request.last_epoch) {
-            Some(found) if found.epoch < request.last_epoch || found.end < request.offset => {
+            Some(found)
+                if (found.epoch < request.last_epoch || found.end < request.offset)
+                    && !self.is_foreign(request.last_epoch) =>
+            {
                 Err(PartitionError::Truncated {
                     name: self.to_string(),
                     epoch: found.epoch,
@@ -360,6 +366,11 @@ impl Partition {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Whether the epoch is one of a mirror's source. It says nothing about this log.
+    fn is_foreign(&self, epoch: LeaderEpoch) -> bool {
+        self.settings.load().mirror.is_foreign(epoch)
     }
 
     /// Whether the reader's last record is a committed record of this leader. Most partitions of a large fetch are idle, and

@@ -46,13 +46,22 @@ impl Partition {
         let state = self.log_state();
         let high_watermark = self.high_watermark();
         let input = Input::Lead { leadership, log: state, high_watermark, now };
-        self.step(&input, |replica| self.publish_role(replica))?;
+        let was_leading = self.leads_in(leadership.epoch);
+        self.step(&input, |replica| {
+            if replica.leader().is_some_and(|leader| leader.epoch() == leadership.epoch) {
+                self.mirror.set(leadership.mirror);
+            }
+            self.publish_role(replica);
+        })?;
         drop(log);
         if state.ends.synced_end < state.ends.log_end {
             self.directory.flusher().dirty(self);
         }
         if !self.has_followers.load(Ordering::Acquire) {
             self.decide_epochs()?;
+        }
+        if !was_leading && self.leads_in(leadership.epoch) {
+            self.seal_if_needed();
         }
         // Wake the coordinator's shards that wait until this broker leads.
         self.waiters.wake_readers();

@@ -47,16 +47,24 @@ impl Partition {
         marker: Marker,
         now: TimestampMs,
     ) -> Result<AcceptedMarker, PartitionError> {
-        let (mut log, epoch) = self.lock_for_append(LeaderEpoch::UNCHECKED, true)?;
+        let (mut log, epoch) = match self.lock_for_append(LeaderEpoch::UNCHECKED, true) {
+            Err(PartitionError::ReadOnlyMirror { .. }) => {
+                if planted(Defect::ConfirmMarkerOnMirror) {
+                    return Ok(AcceptedMarker { number, epoch: pair.epoch, commit: None });
+                }
+                return Err(PartitionError::MarkerOnMirror { name: self.to_string() });
+            }
+            locked => locked?,
+        };
         let appended = self.open(&mut log)?.append_marker(pair, number, marker, epoch, now);
         self.accept_marker(log, epoch, appended.map_err(|error| self.append_failed(error))?)
     }
 
-    /// The open transactions, oldest first. Empty unless this replica leads.
+    /// The open transactions, oldest first. Empty unless this replica leads, and in a mirror, whose source ends them.
     pub fn open_transactions(&self) -> Result<Vec<OpenTransaction>, PartitionError> {
         self.check_online()?;
-        let leads = self.leads_in(LeaderEpoch::FIRST);
-        Ok(if leads { self.reader.open_transactions() } else { Vec::new() })
+        let are_ours = self.leads_in(LeaderEpoch::FIRST) && !self.is_mirror();
+        Ok(if are_ours { self.reader.open_transactions() } else { Vec::new() })
     }
 
     /// Aborts a transaction that no coordinator knows. Returns `None` if that transaction has ended meanwhile.

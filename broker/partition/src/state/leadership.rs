@@ -1,5 +1,6 @@
 //! The leader's part of a partition's metadata.
 
+use thalweg_base::config::MirrorState;
 use thalweg_protocol::{BrokerId, LeaderEpoch};
 
 /// The metadata entry of a partition that this broker leads, from one image. It is applied in one step, so that the ISR of
@@ -25,6 +26,7 @@ pub struct Leadership {
     pub awaits_sync: bool,
     /// The last epoch whose leader may have lacked committed records.
     pub unclean_epoch: LeaderEpoch,
+    pub mirror: MirrorState,
 }
 
 impl Leadership {
@@ -42,6 +44,7 @@ impl Leadership {
             insync_replicas_min: 1,
             awaits_sync: false,
             unclean_epoch: LeaderEpoch::UNCHECKED,
+            mirror: MirrorState::Never,
         }
     }
 }

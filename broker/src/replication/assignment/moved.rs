@@ -19,11 +19,12 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::mirror::EPOCHS_SKIPPED;
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
 use thalweg_storage::{EPOCH_FILE, EpochTable, LogDir};
 
 use super::strays::{has_stray, remove_stray, set_aside, stray_folder};
-use crate::cluster::{EPOCHS_SKIPPED, Image, Partition, Topic};
+use crate::cluster::{Image, Partition, Topic};
 
 /// The stray folders that wait for their deletion, each with the last leader epoch of its log.
 #[derive(Default)]

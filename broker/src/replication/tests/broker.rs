@@ -79,6 +79,7 @@ pub(crate) fn both_in_sync(epoch: LeaderEpoch) -> Leadership {
         insync_replicas_min: 1,
         awaits_sync: false,
         unclean_epoch: LeaderEpoch::UNCHECKED,
+        mirror: crate::partition::MirrorState::Never,
     }
 }
 

@@ -41,6 +41,7 @@ fn leadership(epoch: i32, partition_epoch: i32, replicas: &[i32], isr: &[i32]) -
         insync_replicas_min: 1,
         awaits_sync: false,
         unclean_epoch: LeaderEpoch::UNCHECKED,
+        mirror: crate::MirrorState::Never,
     }
 }
 

@@ -53,6 +53,7 @@ impl Controller {
             insync_replicas_min: self.insync_replicas_min,
             awaits_sync: false,
             unclean_epoch: LeaderEpoch::UNCHECKED,
+            mirror: crate::MirrorState::Never,
         }
     }
 
