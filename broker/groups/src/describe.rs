@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::QueueProgress;
-use thalweg_protocol::{GroupEpoch, Offset, TopicPartition};
+use thalweg_protocol::{GroupEpoch, LeaderEpoch, Offset, TopicPartition};
 
 use crate::error::GroupError;
 use crate::member::Member;
+use crate::offsets::own_epoch;
 use crate::options::{GroupContext, Topics};
 use crate::partitions::Partitions;
 use crate::rebalance::by_topic;
@@ -30,7 +31,8 @@ pub struct GroupFigures {
     /// The total time for which partitions had no owner.
     pub stall: Duration,
     pub commits: u64,
-    /// The committed offset of each partition that it reads; [`Offset::NONE`] if there is none.
+    /// The committed offset of each partition that it reads; [`Offset::NONE`] if there is none. Leaves out the copied
+    /// offsets in mirrors: the group runs at the source, so its lag here is no reason for an alert.
     pub offsets: Vec<(TopicPartition, Offset)>,
     /// For a queue, its progress in each of those partitions.
     pub queue: Option<Vec<QueueProgress>>,
@@ -86,6 +88,9 @@ impl Groups {
     pub fn figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
         let figures = |(name, group): (&Name, &Group)| {
             let read = group.read_partitions(&group.classic_owners(context.topics), context.topics);
+            let is_here =
+                |at: &TopicPartition| !(group.is_copied(*at) && context.topics.is_mirror(at.topic));
+            let read: Partitions = read.iter().filter(is_here).collect();
             let committed = |at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset));
             let progress = || read.iter().filter_map(|at| group.progress(at)).collect();
             GroupFigures {
@@ -124,6 +129,20 @@ impl Group {
         all.into_iter().collect()
     }
 
+    /// Whether a copier has committed the offset, and may replace it.
+    fn is_copied(&self, at: TopicPartition) -> bool {
+        self.committed(at).is_some_and(|it| it.leader_epoch == LeaderEpoch::COPIED)
+            && self.newest_save(at).is_none()
+    }
+
+    fn describe_commit(&self, at: TopicPartition) -> CommittedOffset {
+        let mut committed = self.committed(at).cloned().unwrap_or(CommittedOffset::NONE);
+        if !self.is_copied(at) {
+            committed.leader_epoch = own_epoch(committed.leader_epoch);
+        }
+        committed
+    }
+
     fn describe_offsets(&self, topics: &dyn Topics) -> Vec<DescribedOffset> {
         let classic_owners = self.classic_owners(topics);
         let owner = |at: &TopicPartition| {
@@ -133,7 +152,7 @@ impl Group {
         let described = |at| DescribedOffset {
             partition: at,
             topic: topics.name_of(at.topic).unwrap_or_default().to_owned(),
-            committed: self.committed(at).cloned().unwrap_or(CommittedOffset::NONE),
+            committed: self.describe_commit(at),
             log_start: Offset::NONE,
             high_watermark: Offset::NONE,
             lag_records: -1,

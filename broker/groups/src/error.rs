@@ -159,6 +159,19 @@ pub enum GroupError {
         "queues need metadata version 5; run `thalweg cluster upgrade` once all brokers have this release"
     )]
     QueuesNeedUpgrade,
+    #[error(
+        "copied offsets need metadata version 5; run `thalweg cluster upgrade` once all brokers have this release"
+    )]
+    CopiesNeedUpgrade,
+    /// Consumers or workers of the group run in this cluster.
+    #[error(
+        "{name}: the group has made progress in this cluster, so its offset is not copied; `thalweg group delete-offsets` \
+         makes it follow the source again"
+    )]
+    OwnOffset { name: String },
+    /// Another copied commit was faster.
+    #[error("{name}: the group's offset has changed since it was read; read it again")]
+    OffsetReplaced { name: String },
     /// The classic members have no common protocol with this one.
     #[error("group {group:?}: {what}")]
     Protocols {
@@ -212,7 +225,8 @@ impl GroupError {
         match self {
             Self::InvalidGroup { .. } => ErrorCode::InvalidGroup,
             Self::InvalidRequest { .. } => ErrorCode::InvalidRequest,
-            Self::QueuesNeedUpgrade => ErrorCode::UnsupportedVersion,
+            Self::QueuesNeedUpgrade | Self::CopiesNeedUpgrade => ErrorCode::UnsupportedVersion,
+            Self::OwnOffset { .. } | Self::OffsetReplaced { .. } => ErrorCode::OffsetConflict,
             Self::UnknownGroup { .. } | Self::UnknownQueue { .. } => ErrorCode::UnknownGroup,
             Self::UnknownMember { .. } => ErrorCode::UnknownMember,
             Self::FencedMemberEpoch { .. } => ErrorCode::FencedMemberEpoch,

@@ -13,6 +13,7 @@
 pub mod assignor;
 mod classic;
 mod client_info;
+mod copied_offsets;
 mod describe;
 mod ended;
 mod error;
@@ -58,9 +59,10 @@ pub use partitions::Partitions;
 pub use pending_offsets::{LastMarker, PendingOffset};
 pub use record::{Name, Record, RecordError};
 pub use request::{
-    Answer, AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, DeleteOffsets,
-    DescribedGroup, DescribedMember, DescribedOffset, Each, FetchOffsets, GroupState, Heartbeat,
-    HeartbeatAnswer, ListedGroup, PendingId, Request, Subscription, TransactionalCommit,
+    Answer, AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, CopiedItem,
+    CopyOffsets, DeleteOffsets, DescribedGroup, DescribedMember, DescribedOffset, Each,
+    FetchOffsets, GroupState, Heartbeat, HeartbeatAnswer, ListedGroup, PendingId, Request,
+    Subscription, TransactionalCommit,
 };
 pub use round::Round;
 pub use sessions::{Fenced, SESSION_CHECK};

@@ -115,6 +115,17 @@ impl Groups {
         name
     }
 
+    /// The time for a commit that has to be told from the commit before it.
+    pub(crate) fn later_commit_time(
+        &self,
+        name: &str,
+        at: TopicPartition,
+        wall: TimestampMs,
+    ) -> TimestampMs {
+        let old = self.groups.get(name).and_then(|group| group.offsets.get(&at));
+        old.map_or(wall, |old| old.commit_time.plus(1).max(wall))
+    }
+
     pub(crate) fn write_offset(
         &mut self,
         name: &Name,
@@ -377,11 +388,16 @@ impl Group {
 
 /// The offset that a commit stores.
 pub(crate) fn stored_offset(item: &CommitItem, commit_time: TimestampMs) -> CommittedOffset {
-    let CommitItem { offset, mut leader_epoch, .. } = *item;
+    let (offset, mut leader_epoch) = (item.offset, own_epoch(item.leader_epoch));
     if is_empty_entry(offset, leader_epoch) {
         leader_epoch = COMMITTED_NONE;
     }
     CommittedOffset { offset, leader_epoch, metadata: item.metadata.clone(), commit_time }
+}
+
+/// The leader epoch of a commit that does not count as copied.
+pub(crate) fn own_epoch(epoch: LeaderEpoch) -> LeaderEpoch {
+    if epoch == LeaderEpoch::COPIED { LeaderEpoch::UNCHECKED } else { epoch }
 }
 
 fn is_empty_entry(offset: Offset, leader_epoch: LeaderEpoch) -> bool {

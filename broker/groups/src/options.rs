@@ -102,6 +102,11 @@ pub trait Topics: Sync {
     /// Whether the topic was deleted. One that is only missing may be newer than this broker's metadata.
     fn was_deleted(&self, id: TopicId) -> bool;
 
+    /// Whether only copiers write to the topic.
+    fn is_mirror(&self, _: TopicId) -> bool {
+        false
+    }
+
     /// Visits all topics that are not internal, by name.
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts));
 
@@ -150,7 +155,7 @@ pub struct GroupContext<'a> {
     pub has_current_lease: bool,
     /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release reads these records.
     pub is_upgraded: bool,
-    /// Whether the cluster has metadata version 5, which queues need.
+    /// Whether the cluster has metadata version 5, which queues and copied offsets need.
     pub has_queues: bool,
 }
 

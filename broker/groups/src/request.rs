@@ -148,6 +148,44 @@ pub struct CommitItem {
     pub metadata: String,
 }
 
+/// Commits the offsets that a group has in another cluster. Each partition succeeds or fails separately.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopyOffsets {
+    pub group: String,
+    pub is_queue: bool,
+    pub items: Vec<CopiedItem>,
+}
+
+/// One copied offset.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopiedItem {
+    pub partition: TopicPartition,
+    pub offset: Offset,
+    pub metadata: String,
+    /// The offset that the copier has read here, with its commit time; `None` if the group had none.
+    pub replaces: Option<(Offset, TimestampMs)>,
+}
+
+impl CopyOffsets {
+    /// The commit without a member that is checked in its place.
+    pub fn as_commit(&self) -> Commit {
+        let item = |it: &CopiedItem| CommitItem {
+            partition: it.partition,
+            offset: it.offset,
+            leader_epoch: LeaderEpoch::UNCHECKED,
+            metadata: it.metadata.clone(),
+        };
+        Commit {
+            group: self.group.clone(),
+            member: String::new(),
+            instance: None,
+            epoch: MemberEpoch::NONE,
+            is_strict: true,
+            items: self.items.iter().map(item).collect(),
+        }
+    }
+}
+
 /// A result for each partition of a request, in its order.
 pub type Each<T> = Vec<(TopicPartition, Result<T, GroupError>)>;
 
@@ -170,7 +208,7 @@ pub struct FetchOffsets {
 pub struct CommittedOffset {
     /// The offset of the next record to read. Negative if there is none: -1, or what a Kafka client has committed.
     pub offset: Offset,
-    /// The leader epoch of the last processed record, or -1.
+    /// The leader epoch of the last processed record, or -1. Descriptions also show [`LeaderEpoch::COPIED`].
     pub leader_epoch: LeaderEpoch,
     /// The metadata that was committed with it.
     pub metadata: String,
@@ -299,6 +337,7 @@ pub enum Request {
     ClassicHeartbeat(ClassicHeartbeat),
     Leave(LeaveGroup),
     Commit(Commit),
+    CopyOffsets(CopyOffsets),
     FetchOffsets(FetchOffsets),
     Describe(String),
     Delete(String),
@@ -336,6 +375,7 @@ impl Request {
             | Self::StartQueue(..)
             | Self::Join(_)
             | Self::Commit(_)
+            | Self::CopyOffsets(_)
             | Self::CommitInTransaction(_)
             | Self::Transaction(_, Init { .. } | End { .. }) => {
                 Self::OfUser(user.into(), Box::new(self))
@@ -354,6 +394,7 @@ impl Request {
             Self::ClassicHeartbeat(beat) => &beat.group,
             Self::Leave(leave) => &leave.group,
             Self::Commit(commit) | Self::StartQueue(commit, _) => &commit.group,
+            Self::CopyOffsets(copy) => &copy.group,
             Self::FetchOffsets(fetch) => &fetch.group,
             Self::Describe(name)
             | Self::Topics(name)

@@ -77,6 +77,7 @@ impl ShardState {
             }
             Request::Leave(leave) => groups.leave_group(&leave, context).map(Answer::Left),
             Request::Commit(commit) => groups.commit(&commit, context).map(Answer::Done),
+            Request::CopyOffsets(copy) => groups.copy_offsets(&copy, context).map(Answer::Done),
             Request::FetchOffsets(fetch) => groups.fetch_offsets(&fetch).map(Answer::Offsets),
             Request::Delete(name) => groups.delete(&name, context.now).map(|()| Answer::Deleted),
             Request::DeleteOffsets(delete) => {

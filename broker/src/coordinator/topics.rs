@@ -39,6 +39,10 @@ impl Topics for ImageTopics {
         self.image.topic(id).is_none() && self.image.was_deleted(id)
     }
 
+    fn is_mirror(&self, id: TopicId) -> bool {
+        self.image.topic(id).is_some_and(|topic| topic.is_mirror())
+    }
+
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts)) {
         for topic in self.image.topics().filter(|topic| !topic.internal) {
             visit(topic.name.as_str(), facts(topic));

@@ -17,6 +17,7 @@ use super::save::{
 use crate::error::GroupError;
 use crate::kind::GroupKind;
 use crate::limits::{check_count, check_queue, check_written};
+use crate::offsets::own_epoch;
 use crate::options::GroupContext;
 use crate::record::{Name, Record};
 use crate::request::{Commit, CommittedOffset, Each};
@@ -80,11 +81,10 @@ impl Groups {
                 continue;
             }
             // The first save follows the time of the commit, so two commits must differ in it.
-            let commit_time =
-                old.map_or(context.wall, |it| it.commit_time.plus(1).max(context.wall));
+            let commit_time = self.later_commit_time(&name, at, context.wall);
             let offset = CommittedOffset {
                 offset: item.offset.max(Offset::NONE),
-                leader_epoch: item.leader_epoch,
+                leader_epoch: own_epoch(item.leader_epoch),
                 metadata: item.metadata.clone(),
                 commit_time,
             };
@@ -96,7 +96,7 @@ impl Groups {
         Ok(each)
     }
 
-    fn check_start(
+    pub(crate) fn check_start(
         &self,
         commit: &Commit,
         start: QueueStart,
@@ -132,14 +132,19 @@ impl Groups {
     }
 
     /// Whether the queue has an offset in any partition of the topic of `at`.
-    fn has_topic(&self, name: &Name, at: TopicPartition) -> bool {
+    pub(crate) fn has_topic(&self, name: &Name, at: TopicPartition) -> bool {
         let has_other = |group: &Group| group.offsets.keys().any(|it| it.topic == at.topic);
         self.has_offset(name, at) || self.groups.get(name).is_some_and(has_other)
     }
 
     /// Gives the partition an offset if it has none. In a topic that is new to the queue, all partitions get an empty offset,
     /// for which their leaders apply `share.auto.offset.reset`. A partition that was added later starts at 0.
-    fn begin_topic(&mut self, name: &Name, at: TopicPartition, context: &GroupContext<'_>) {
+    pub(crate) fn begin_topic(
+        &mut self,
+        name: &Name,
+        at: TopicPartition,
+        context: &GroupContext<'_>,
+    ) {
         let Some(group) = self.groups.get(name).filter(|it| !it.offsets.contains_key(&at)) else {
             return;
         };
@@ -229,7 +234,7 @@ impl Groups {
             commit_epoch: group
                 .offsets
                 .get(&at)
-                .map_or(LeaderEpoch::UNCHECKED, |it| it.leader_epoch),
+                .map_or(LeaderEpoch::UNCHECKED, |it| own_epoch(it.leader_epoch)),
             saves: group.saves.get(&at).map(|chain| chain.saves().to_vec()).unwrap_or_default(),
         })
     }
@@ -313,7 +318,7 @@ impl Group {
         self.kind() == GroupKind::Share
     }
 
-    fn newest_save(&self, at: TopicPartition) -> Option<&Save> {
+    pub(crate) fn newest_save(&self, at: TopicPartition) -> Option<&Save> {
         self.saves.get(&at).and_then(SaveChain::newest)
     }
 

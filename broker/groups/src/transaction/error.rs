@@ -44,6 +44,12 @@ pub enum TransactionError {
         /// The partition, with its topic's name.
         name: String,
     },
+    /// A mirror would refuse the marker, so the transaction could never end.
+    #[error(
+        "transactional id {id:?}: topic {topic} is a read-only mirror: write to its source, or end the copying with \
+         `thalweg migrate promote {topic}`"
+    )]
+    Mirror { id: String, topic: String },
     /// Nothing is open, and the end does not repeat the last decision.
     #[error("transactional id {id:?} has no open transaction to {}", verb(*marker))]
     WrongState { id: String, marker: Marker },
@@ -105,6 +111,7 @@ impl TransactionError {
             }
             Self::Fenced { .. } => ErrorCode::ProducerFenced,
             Self::NotEnlisted { .. } => ErrorCode::TransactionAbortable,
+            Self::Mirror { .. } => ErrorCode::ReadOnlyMirror,
             Self::WrongState { .. } => ErrorCode::InvalidTransactionState,
             Self::Busy { .. } => ErrorCode::ConcurrentTransactions,
             Self::TooManyIds { .. } => ErrorCode::TooManyTransactionalIds,

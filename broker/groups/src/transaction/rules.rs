@@ -5,7 +5,7 @@
 //! | init | unknown id | assign a producer id with epoch 0 |
 //! | init | no pair, or `current` | raise the epoch, and abort `open` |
 //! | init | `previous` | return `current` |
-//! | enlist | `current` | add the participants to `open`; if nothing is open, open the next number |
+//! | enlist | `current`, no mirror | add the participants to `open`; if nothing is open, open the next number |
 //! | verify | `current`, participants in `open` | succeed |
 //! | end | `current`, `open` | move `open` to `ending` |
 //! | abort that raises the epoch | `current` | raise the epoch, so that late batches fail |
@@ -176,6 +176,16 @@ impl Transactions {
         added: &Partitions,
         context: &GroupContext<'_>,
     ) -> Result<(), TransactionError> {
+        let mut mirror = added.iter().find(|at| context.topics.is_mirror(at.topic));
+        if planted(Defect::EnlistMirror) {
+            mirror = None;
+        }
+        if let Some(at) = mirror {
+            return Err(TransactionError::Mirror {
+                id: id.to_string(),
+                topic: context.name_of_topic(at.topic),
+            });
+        }
         let max = self.options.participants_max;
         let entry = self.entry(id)?;
         let mut state = entry.state();

@@ -1,0 +1,120 @@
+//! Offsets that a copier has read in another cluster.
+//!
+//! A copier may stall between its read and its commit. So a copied commit names the commit that it replaces, and gets a later
+//! time than that commit. It never replaces the commit of a consumer, who has then moved to this cluster.
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::LeaderEpoch;
+
+use crate::error::GroupError;
+use crate::options::GroupContext;
+use crate::record::Name;
+use crate::request::{Commit, CommittedOffset, CopiedItem, CopyOffsets, Each};
+use crate::share::QueueStart;
+use crate::state::Groups;
+
+impl Groups {
+    /// Each partition succeeds or fails separately.
+    pub(crate) fn copy_offsets(
+        &mut self,
+        copy: &CopyOffsets,
+        context: &GroupContext<'_>,
+    ) -> Result<Each<()>, GroupError> {
+        if !context.has_queues {
+            return Err(GroupError::CopiesNeedUpgrade);
+        }
+        let commit = copy.as_commit();
+        let mut each = if copy.is_queue {
+            self.check_copy_to_queue(&commit, context)?
+        } else {
+            self.check_commit(&commit, false, context)?
+        };
+        let mut name = None;
+        for (item, (_, result)) in copy.items.iter().zip(&mut each) {
+            *result = result.clone().and_then(|()| self.check_replaced(&copy.group, item, context));
+            if result.is_ok() {
+                let name = name.get_or_insert_with(|| self.group_for_copy(copy, context));
+                self.write_copy(name, item, copy.is_queue, context);
+            }
+        }
+        if let Some(name) = name {
+            self.follow_topic_names(&name, context);
+        }
+        Ok(each)
+    }
+
+    /// Unlike a reset, a copy leaves workers alone, and never turns a consumer group into a queue.
+    fn check_copy_to_queue(
+        &self,
+        commit: &Commit,
+        context: &GroupContext<'_>,
+    ) -> Result<Each<()>, GroupError> {
+        if let Err(error @ GroupError::NotQueue { .. }) = self.queue(&commit.group, context) {
+            return Err(error);
+        }
+        self.check_start(commit, QueueStart::Create, context)?;
+        let checked = commit.items.iter().map(|it| self.check_item(None, commit, it, context));
+        Ok(commit.items.iter().map(|it| it.partition).zip(checked).collect())
+    }
+
+    fn check_replaced(
+        &self,
+        name: &str,
+        item: &CopiedItem,
+        context: &GroupContext<'_>,
+    ) -> Result<(), GroupError> {
+        let (at, group) = (item.partition, self.groups.get(name));
+        let old = group.and_then(|group| group.committed(at));
+        let mut is_own = !self.pending_offsets.list(name, at).is_empty()
+            || group.is_some_and(|group| group.newest_save(at).is_some())
+            || old.is_some_and(|old| old.leader_epoch != LeaderEpoch::COPIED);
+        if planted(Defect::CopyOverOwnCommit) {
+            is_own = false;
+        }
+        let mut is_named = old.map(|old| (old.offset, old.commit_time)) == item.replaces;
+        if planted(Defect::CopyOverAnyTime) {
+            is_named = old.map(|old| old.offset) == item.replaces.map(|(offset, _)| offset);
+        }
+        if planted(Defect::CopyOverAnyOffset) {
+            is_named = true;
+        }
+        if is_own {
+            Err(GroupError::OwnOffset { name: context.name_of_partition(at) })
+        } else if is_named {
+            Ok(())
+        } else {
+            Err(GroupError::OffsetReplaced { name: context.name_of_partition(at) })
+        }
+    }
+
+    fn group_for_copy(&mut self, copy: &CopyOffsets, context: &GroupContext<'_>) -> Name {
+        if !copy.is_queue {
+            return self.group_for_offsets(&copy.group, context.wall);
+        }
+        let name = Name::from(copy.group.as_str());
+        self.make_queue(&name, context.wall);
+        // A topic may have been created again since the last tick.
+        self.follow_topic_names(&name, context);
+        name
+    }
+
+    fn write_copy(
+        &mut self,
+        name: &Name,
+        item: &CopiedItem,
+        is_queue: bool,
+        context: &GroupContext<'_>,
+    ) {
+        let at = item.partition;
+        if is_queue && !self.has_topic(name, at) {
+            self.begin_topic(name, at, context);
+        }
+        let offset = CommittedOffset {
+            offset: item.offset,
+            leader_epoch: LeaderEpoch::COPIED,
+            metadata: item.metadata.clone(),
+            commit_time: self.later_commit_time(name, at, context.wall),
+        };
+        self.write_offset(name, at, offset, context);
+    }
+}
