@@ -247,8 +247,9 @@ impl RecordFilter {
     }
 
     /// Leaves the conditions on a value with a schema to the client, which can decode the value.
-    /// Such a value begins with a zero byte and the four bytes of its schema's id. With
-    /// `decodes_key`, the same applies to the keys that the key index has not ruled out.
+    /// Such a value begins with a zero byte and the four bytes of its schema's id, or its record
+    /// has the header `__value_schema_id`. With `decodes_key`, the same applies to the keys that
+    /// the key index has not ruled out, and to `__key_schema_id`.
     #[must_use]
     pub const fn pass_framed(mut self) -> Self {
         self.passes_framed = true;
@@ -284,7 +285,7 @@ impl RecordFilter {
 
     /// Whether a record that does not match might match once it is decoded with its schema.
     pub fn might_match_decoded(&self, record: &RecordRef<'_>) -> bool {
-        (is_framed(record.key) || is_framed(record.value)) && self.test(record, true)
+        (key_has_schema(record) || value_has_schema(record)) && self.test(record, true)
     }
 
     /// Tests the cheapest conditions first.
@@ -294,8 +295,8 @@ impl RecordFilter {
                 header.key == wanted.name.as_bytes() && header.value == Some(&*wanted.value)
             })
         };
-        let passes_key = passes_framed && self.decodes_key && is_framed(record.key);
-        let passes_value = passes_framed && is_framed(record.value);
+        let passes_key = passes_framed && self.decodes_key && key_has_schema(record);
+        let passes_value = passes_framed && value_has_schema(record);
         (passes_key || self.matches_key(record.key))
             && self.headers.iter().all(has_header)
             && (passes_value || self.matches_value(record.value))
@@ -319,6 +320,16 @@ impl RecordFilter {
     pub const fn tests_values(&self) -> bool {
         !(self.texts.is_empty() && self.fields.is_empty() && self.comparisons.is_empty())
     }
+}
+
+fn key_has_schema(record: &RecordRef<'_>) -> bool {
+    is_framed(record.key)
+        || (record.key.is_some() && record.headers.last("__key_schema_id").is_some())
+}
+
+fn value_has_schema(record: &RecordRef<'_>) -> bool {
+    is_framed(record.value)
+        || (record.value.is_some() && record.headers.last("__value_schema_id").is_some())
 }
 
 /// Registries count their schemas from 1, so a small 64-bit integer is no framing.

@@ -36,6 +36,16 @@ fn framed_value_passes_only_fields_and_texts() {
 }
 
 #[test]
+fn value_with_its_schema_in_a_header_passes() {
+    let headers = Headers::parse(Bytes::from_static(b"\x22__value_schema_id\x02g")).unwrap();
+    let with_header = |value| RecordRef { headers: headers.borrow(), ..record(Some(b"k"), value) };
+    let strict = RecordFilter::new().field("a", "1");
+    assert!(strict.might_match_decoded(&with_header(Some(b"\x02"))));
+    assert!(strict.clone().pass_framed().matches(&with_header(Some(b"\x02"))));
+    assert!(!strict.pass_framed().matches(&with_header(None)));
+}
+
+#[test]
 fn any_header_of_a_name_matches() {
     // a=1, a=2, and b without a value.
     let headers = Headers::parse(Bytes::from_static(b"\x02a\x021\x02a\x022\x02b\x01")).unwrap();
