@@ -34,6 +34,7 @@ pub(crate) struct Console {
     width: Option<usize>,
     /// Whether to use colours.
     colour: bool,
+    is_terminal: bool,
     errors_are_terminal: bool,
     /// Created when the command first waits for something to print.
     reader: Option<OutputReader>,
@@ -55,6 +56,7 @@ impl Console {
         Self {
             width: wrap::terminal_width(&out),
             colour: colour::is_wanted(&out),
+            is_terminal: out.is_terminal(),
             errors_are_terminal: io::stderr().is_terminal(),
             out: BufWriter::with_capacity(BUFFER_BYTES, Box::new(out)),
             format,
@@ -65,6 +67,11 @@ impl Console {
     /// Whether results are printed as JSON.
     pub(crate) fn is_json(&self) -> bool {
         self.format == OutputFormat::Json
+    }
+
+    /// Whether standard output is a terminal.
+    pub(crate) const fn is_terminal(&self) -> bool {
+        self.is_terminal
     }
 
     /// Whether standard error is a terminal, for progress bars and questions.

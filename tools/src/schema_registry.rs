@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use thalweg_broker::config::BrokerConfig;
-use thalweg_client::ConsumedRecord;
+use thalweg_client::{Client, ConsumedRecord};
 use thalweg_operations::failure::Failure;
-use thalweg_operations::read::{Encoding, Parts};
+use thalweg_operations::read::Encoding;
 use thalweg_operations::values::printable;
-use thalweg_schemas::{DecodeError, DecodedRecord, Decoder, RegistryOptions, SchemaId};
+use thalweg_schemas::{DecodeError, DecodedRecord, Decoder, RegistryOptions, SchemaKey};
 
+use crate::console::Console;
 use crate::shown_options::file_option;
 use crate::stderr::note;
 
@@ -20,7 +21,8 @@ const WARNINGS_MAX: usize = 10;
 /// The options of a client command. Their variables are those of the broker's settings.
 #[derive(Debug, Args)]
 pub(crate) struct RegistryArgs {
-    /// Decode Avro, Protobuf and JSON Schema records into JSON, with the schemas of this registry
+    /// The registry with whose schemas Avro, Protobuf and JSON Schema records are decoded into JSON: a URL, cluster or off
+    /// (default: the cluster's, but values and keys that are printed into a pipe or a file keep their bytes)
     #[arg(id = "schema_registry", long = "schema-registry", value_name = "URL")]
     #[arg(env = "THALWEG_SCHEMA_REGISTRY__URL", hide_env_values = true)]
     url: Option<String>,
@@ -54,12 +56,25 @@ impl RegistryArgs {
         [vec!["--schema-registry".to_owned(), url], login, ca].concat()
     }
 
-    /// Without a URL, the decoder decodes nothing.
-    pub(crate) fn decoder(&self) -> Result<Decoder, Failure> {
-        let Some(url) = self.url.clone() else { return Ok(Decoder::default()) };
+    /// `None` for the cluster's registry, which needs a client.
+    pub(crate) fn named_decoder(&self) -> Result<Option<Decoder>, Failure> {
+        let url = match self.url.as_deref() {
+            None | Some("cluster") => return Ok(None),
+            Some("off") => return Ok(Some(Decoder::default())),
+            Some(url) => url.to_owned(),
+        };
         let (login_file, ca_file) = (self.login_file.clone(), self.ca_file.clone());
-        Decoder::new(&RegistryOptions { url, login_file, ca_file })
-            .map_err(|error| Failure::usage(error.to_string()))
+        let decoder = Decoder::new(&RegistryOptions { url, login_file, ca_file });
+        decoder.map(Some).map_err(|error| Failure::usage(error.to_string()))
+    }
+
+    pub(crate) fn decoder(&self, client: &Client) -> Result<Decoder, Failure> {
+        Ok(self.named_decoder()?.unwrap_or_else(|| Decoder::of_cluster(client.admin())))
+    }
+
+    /// Whether formats that print exact bytes get JSON instead. A program that has not asked for that may be copying records.
+    pub(crate) const fn decodes_raw_output(&self, console: &Console) -> bool {
+        self.url.is_some() || console.is_terminal()
     }
 }
 
@@ -68,19 +83,13 @@ impl RegistryArgs {
 pub(crate) struct WarningDecoder {
     decoder: Decoder,
     encoding: Encoding,
-    parts: Parts,
     /// The schemas with a warning, and whether the part was decoded nevertheless.
-    warned: HashSet<(SchemaId, bool)>,
+    warned: HashSet<(SchemaKey, bool)>,
 }
 
 impl WarningDecoder {
     pub(crate) fn new(decoder: Decoder, encoding: Encoding) -> Self {
-        Self { decoder, encoding, parts: Parts::ALL, warned: HashSet::new() }
-    }
-
-    /// Leaves the parts that are not printed undecoded.
-    pub(crate) fn only(self, parts: Parts) -> Self {
-        Self { parts, ..self }
+        Self { decoder, encoding, warned: HashSet::new() }
     }
 
     /// Fails if the registry is unavailable: bytes in the place of all JSON would break a pipeline.
@@ -88,7 +97,7 @@ impl WarningDecoder {
         &mut self,
         record: &ConsumedRecord,
     ) -> Result<DecodedRecord, Failure> {
-        let decoded = self.encoding.decode_parts(&self.decoder, record, self.parts).await;
+        let decoded = self.encoding.decode(&self.decoder, record).await;
         for (name, part) in [("key", &decoded.key), ("value", &decoded.value)] {
             let Some(part) = part else { continue };
             let problem = match (&part.json, part.annotations.raw_fields.first()) {
@@ -101,7 +110,9 @@ impl WarningDecoder {
                     )
                 }
                 (Err(error @ DecodeError::Unavailable { .. }), _) => {
-                    return Err(Failure::failed(printable(&error.to_string())));
+                    let hint = "`--schema-registry off` prints the bytes";
+                    let error = printable(&error.to_string());
+                    return Err(Failure::failed(format!("{error}\n  hint: {hint}")));
                 }
                 (Err(error), _) => {
                     format!("is printed as bytes, and later records may be too: {error}")

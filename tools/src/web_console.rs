@@ -56,7 +56,7 @@ impl ConsoleArgs {
     }
 
     async fn serve(self, console: &mut Console) -> Result<(), Failure> {
-        let (client, decoder) = (self.connect.builder()?, self.registry.decoder()?);
+        let (client, decoder) = (self.connect.builder()?, self.registry.named_decoder()?);
         // A wrong address or password is reported here, with the options that help, and not in the browser.
         client.clone().build()?.admin().list_topics().await?;
         let mut signals = EndSignals::watch()?;

@@ -7,7 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_schema_formats::{Schema, SchemaId};
+use thalweg_schema_formats::{Schema, SchemaId, SchemaKey};
 use tokio::time::Instant;
 
 use crate::error::DecodeError;
@@ -30,13 +30,13 @@ pub(crate) struct KeyKind {
 
 #[derive(Default)]
 pub(crate) struct Cache {
-    schemas: HashMap<SchemaId, Arc<Schema>>,
+    schemas: HashMap<SchemaKey, Arc<Schema>>,
     /// The ids with their sizes. The oldest schema is evicted first.
-    order: VecDeque<(SchemaId, usize)>,
+    order: VecDeque<(SchemaKey, usize)>,
     bytes: usize,
     /// Kept apart, so that binary values with random ids evict no schema. The key `None` stands
     /// for the whole registry.
-    failures: HashMap<Option<SchemaId>, (Instant, DecodeError)>,
+    failures: HashMap<Option<SchemaKey>, (Instant, DecodeError)>,
     /// The expiry and the number of requests for keys that have turned out to have no schema.
     wrong_guesses: HashMap<KeyKind, (Instant, usize)>,
 }
@@ -45,7 +45,7 @@ impl Cache {
     /// `None` if the registry has to be asked.
     pub(crate) fn get(
         &self,
-        id: SchemaId,
+        id: SchemaKey,
         now: Instant,
     ) -> Option<Result<Arc<Schema>, DecodeError>> {
         if let Some(schema) = self.schemas.get(&id) {
@@ -55,7 +55,7 @@ impl Cache {
         failures.find(|(expiry, _)| now < *expiry).map(|(_, error)| Err(error.clone()))
     }
 
-    pub(crate) fn insert(&mut self, id: SchemaId, schema: Arc<Schema>, bytes: usize) {
+    pub(crate) fn insert(&mut self, id: SchemaKey, schema: Arc<Schema>, bytes: usize) {
         if self.schemas.insert(id, schema).is_none() {
             self.order.push_back((id, bytes));
             self.bytes += bytes;
@@ -68,7 +68,7 @@ impl Cache {
         }
     }
 
-    pub(crate) fn insert_failure(&mut self, id: SchemaId, error: DecodeError, now: Instant) {
+    pub(crate) fn insert_failure(&mut self, id: SchemaKey, error: DecodeError, now: Instant) {
         if self.failures.len() >= FAILURES_MAX {
             self.failures.clear();
         }
@@ -97,8 +97,8 @@ mod tests {
 
     use super::*;
 
-    fn id(number: usize) -> SchemaId {
-        schema_id(&(number as u64).to_be_bytes()[3..]).unwrap()
+    fn id(number: usize) -> SchemaKey {
+        SchemaKey::Id(schema_id(&(number as u64).to_be_bytes()[3..]).unwrap())
     }
 
     #[test]

@@ -5,14 +5,18 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use thalweg_client::Admin;
+use thalweg_protocol::batch::HeadersRef;
 use thalweg_schema_formats::{
-    Annotations, Schema, SchemaFormat, SchemaId, may_be_coincidence, schema_id, split,
+    Annotations, KEY_SCHEMA_HEADER, Schema, SchemaFormat, SchemaKey, Source, VALUE_SCHEMA_HEADER,
+    may_be_coincidence, schema_id, split, split_header,
 };
 use tokio::time::{Instant, timeout};
 
 use crate::cache::{Cache, KeyKind};
-use crate::error::DecodeError;
-use crate::registry::{OptionsError, Registry, RegistryOptions};
+use crate::error::{DecodeError, RegistryError};
+use crate::registry::Registry;
+use crate::remote::{OptionsError, RegistryOptions};
 
 /// The longest wait for a schema with all its references.
 const FETCH_MAX: Duration = Duration::from_secs(10);
@@ -23,10 +27,23 @@ const WRONG_GUESSES_MAX: usize = 3;
 /// The same for a search, which is incomplete if it leaves a key untried.
 const SEARCH_WRONG_GUESSES_MAX: usize = 100;
 
-/// A key or value in Confluent's framing.
+/// The parts of a record that are worth decoding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Parts {
+    pub key: bool,
+    pub value: bool,
+}
+
+impl Default for Parts {
+    fn default() -> Self {
+        Self { key: true, value: true }
+    }
+}
+
+/// A key or value that names a schema, in Confluent's framing or in a header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decoded {
-    pub schema: SchemaId,
+    pub schema: SchemaKey,
     /// `None` if the schema is missing or unusable.
     pub format: Option<SchemaFormat>,
     /// One line of JSON, with every digit of its numbers.
@@ -35,7 +52,7 @@ pub struct Decoded {
     pub annotations: Annotations,
 }
 
-/// The key and the value of a record, each if it is in Confluent's framing.
+/// The key and the value of a record, each if it names a schema.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DecodedRecord {
     pub key: Option<Decoded>,
@@ -73,6 +90,7 @@ pub struct Decoder {
     /// The hash of the topic's name, if it is known.
     topic: Option<u64>,
     is_search: bool,
+    parts: Parts,
 }
 
 struct Shared {
@@ -86,10 +104,27 @@ struct Shared {
 impl Decoder {
     /// Reads the files of the options, and blocks meanwhile. Does not contact the registry.
     pub fn new(options: &RegistryOptions) -> Result<Self, OptionsError> {
-        let registry = Registry::new(options)?;
+        Ok(Self::of(Registry::remote(options)?))
+    }
+
+    /// Uses the cluster's registry, with the rights of this client.
+    ///
+    /// Nobody has said that the records use this registry. So bytes whose schema it lacks are no error, but count as bytes
+    /// without a schema.
+    pub fn of_cluster(admin: Admin) -> Self {
+        Self::of(Registry::of_cluster(admin))
+    }
+
+    fn of(registry: Registry) -> Self {
         let shared =
             Shared { registry, cache: Mutex::default(), fetching: tokio::sync::Mutex::new(()) };
-        Ok(Self { shared: Some(Arc::new(shared)), ..Self::default() })
+        Self { shared: Some(Arc::new(shared)), ..Self::default() }
+    }
+
+    /// Lets [`Self::record`] skip the other parts, which then cause no request to the registry, and no error.
+    #[must_use]
+    pub fn only(self, parts: Parts) -> Self {
+        Self { parts, ..self }
     }
 
     /// A clone for the records of one topic, whose keys do not suffer from the integer keys of other topics.
@@ -105,16 +140,40 @@ impl Decoder {
         Self { is_search: true, ..self.for_topic(topic) }
     }
 
-    pub const fn has_registry(&self) -> bool {
-        self.shared.is_some()
+    /// False without a registry, and if the cluster's registry is not in use.
+    pub async fn may_have_schemas(&self) -> bool {
+        let Some(shared) = &self.shared else { return false };
+        shared.registry.may_have_schemas().await
     }
 
-    /// Decodes the key and the value of a record; see [`Self::key`] and [`Self::decode`].
-    pub async fn record(&self, key: Option<&[u8]>, value: Option<&[u8]>) -> DecodedRecord {
-        DecodedRecord {
-            key: self.key(key.unwrap_or_default(), value).await,
-            value: self.decode(value.unwrap_or_default()).await,
+    pub fn uses_cluster(&self) -> bool {
+        self.shared.as_ref().is_some_and(|it| it.registry.is_of_cluster())
+    }
+
+    /// Decodes the key and the value of a record. As in Confluent's clients, a schema in a header takes precedence.
+    pub async fn record(
+        &self,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: HeadersRef<'_>,
+    ) -> DecodedRecord {
+        let named = |header| headers.last(header).flatten().and_then(split_header);
+        let mut decoded = DecodedRecord::NONE;
+        if let Some(key) = key.filter(|_| self.parts.key) {
+            decoded.key = match named(KEY_SCHEMA_HEADER) {
+                Some(header) => self.decode_as(header, key).await,
+                None => self.key(key, value).await,
+            };
         }
+        if let Some(value) = value.filter(|_| self.parts.value) {
+            decoded.value = match named(VALUE_SCHEMA_HEADER) {
+                Some(header) => self.decode_as(header, value).await,
+                // Without a named registry, values may be integers as well as keys may.
+                None if self.uses_cluster() && !self.is_search => self.key(value, None).await,
+                None => self.decode(value).await,
+            };
+        }
+        decoded
     }
 
     /// Decodes a key, without decoding the value of its record.
@@ -125,7 +184,8 @@ impl Decoder {
         if !may_be_coincidence(key) {
             return self.decode(key).await;
         }
-        let (shared, id) = (self.shared.as_ref()?, schema_id(key)?);
+        let (shared, (id, payload)) = (self.shared.as_ref()?, split(key)?);
+        let schema = SchemaKey::Id(id);
         let value_schema = value.and_then(schema_id);
         let kind = KeyKind {
             topic: self.topic,
@@ -135,13 +195,13 @@ impl Decoder {
         };
         let must_know = self.is_search && !id.is_unlikely();
         let guesses_max = if must_know { SEARCH_WRONG_GUESSES_MAX } else { WRONG_GUESSES_MAX };
-        let is_guess = shared.cached(id).is_none();
+        let is_guess = shared.cached(schema).is_none();
         if is_guess && shared.cache().wrong_guesses(kind, Instant::now()) >= guesses_max {
             let (json, annotations) =
-                (Err(DecodeError::NotTried { schema: id }), Annotations::default());
-            return must_know.then_some(Decoded { schema: id, format: None, json, annotations });
+                (Err(DecodeError::NotTried { schema }), Annotations::default());
+            return must_know.then_some(Decoded { schema, format: None, json, annotations });
         }
-        let decoded = self.decode(key).await?;
+        let decoded = shared.decode(schema, payload).await;
         let Annotations { type_name, raw_fields, .. } = &decoded.annotations;
         let has_type_of_value = type_name.is_some() && value_schema == Some(id);
         let has_schema = match &decoded.json {
@@ -158,11 +218,34 @@ impl Decoder {
     /// Returns `None` without a registry, and for bytes that are not in Confluent's framing. Waits
     /// for the registry only if the schema is not cached and has not just failed.
     pub async fn decode(&self, bytes: &[u8]) -> Option<Decoded> {
-        let shared = self.shared.as_ref()?;
-        let (id, payload) = split(bytes)?;
+        let (shared, (id, payload)) = (self.shared.as_ref()?, split(bytes)?);
+        self.reported(shared.decode(SchemaKey::Id(id), payload).await)
+    }
+
+    /// The header has the indexes of a Protobuf message, which otherwise precede the payload.
+    async fn decode_as(&self, header: (SchemaKey, &[u8]), payload: &[u8]) -> Option<Decoded> {
+        let (shared, (schema, indexes)) = (self.shared.as_ref()?, header);
+        self.reported(shared.decode(schema, &[indexes, payload].concat()).await)
+    }
+
+    fn reported(&self, decoded: Decoded) -> Option<Decoded> {
+        let is_foreign = matches!(decoded.json, Err(DecodeError::NotRegistered { .. }));
+        (self.is_search || !is_foreign).then_some(decoded)
+    }
+}
+
+impl fmt::Debug for Decoder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let registry = self.shared.as_ref().map(|it| it.registry.to_string());
+        f.debug_tuple("Decoder").field(&registry).finish()
+    }
+}
+
+impl Shared {
+    async fn decode(&self, id: SchemaKey, payload: &[u8]) -> Decoded {
         // A long run of records must not keep the other tasks of the thread waiting.
         tokio::task::yield_now().await;
-        let schema = shared.schema(id).await;
+        let schema = self.schema(id).await;
         let format = schema.as_deref().ok().map(Schema::format);
         let decoded = schema.and_then(|schema| {
             schema.decode(payload).map_err(|cause| DecodeError::BadPayload { schema: id, cause })
@@ -171,34 +254,28 @@ impl Decoder {
             Ok((json, annotations)) => (Ok(json), annotations),
             Err(error) => (Err(error), Annotations::default()),
         };
-        Some(Decoded { schema: id, format, json, annotations })
+        Decoded { schema: id, format, json, annotations }
     }
-}
 
-impl fmt::Debug for Decoder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Decoder").field(&self.shared.as_ref().map(|it| &it.registry.url)).finish()
-    }
-}
-
-impl Shared {
-    async fn schema(&self, id: SchemaId) -> Result<Arc<Schema>, DecodeError> {
+    async fn schema(&self, id: SchemaKey) -> Result<Arc<Schema>, DecodeError> {
         if let Some(known) = self.cached(id) {
             return known;
         }
         // Boxed, so that the rare fetch does not enlarge the future of every record.
         timeout(FETCH_MAX, Box::pin(self.load(id))).await.unwrap_or_else(|_elapsed| {
-            let cause = format!("{}: no response within {FETCH_MAX:?}", self.registry.url);
+            let cause = format!("{}: no response within {FETCH_MAX:?}", self.registry);
             Err(self.failed(id, DecodeError::Unavailable { cause }))
         })
     }
 
-    async fn load(&self, id: SchemaId) -> Result<Arc<Schema>, DecodeError> {
+    async fn load(&self, id: SchemaKey) -> Result<Arc<Schema>, DecodeError> {
         let _fetching = self.fetching.lock().await;
         if let Some(known) = self.cached(id) {
             return known;
         }
-        let source = self.registry.fetch(id).await.map_err(|error| self.failed(id, error))?;
+        let source = self.fetch(id).await.map_err(|error| {
+            self.failed(id, DecodeError::of(id, &error, self.registry.is_of_cluster()))
+        })?;
         let bytes = source.bytes();
         let schema = Schema::compile(source).await.map(Arc::new);
         let schema = schema
@@ -207,11 +284,20 @@ impl Shared {
         Ok(schema)
     }
 
-    fn cached(&self, id: SchemaId) -> Option<Result<Arc<Schema>, DecodeError>> {
+    async fn fetch(&self, id: SchemaKey) -> Result<Source, RegistryError> {
+        let mut document = self.registry.document(id).await?;
+        if document.format() == SchemaFormat::Json {
+            // The payload is JSON already.
+            document.references = None;
+        }
+        self.registry.source(document).await
+    }
+
+    fn cached(&self, id: SchemaKey) -> Option<Result<Arc<Schema>, DecodeError>> {
         self.cache().get(id, Instant::now())
     }
 
-    fn failed(&self, id: SchemaId, error: DecodeError) -> DecodeError {
+    fn failed(&self, id: SchemaKey, error: DecodeError) -> DecodeError {
         self.cache().insert_failure(id, error.clone(), Instant::now());
         error
     }

@@ -1,19 +1,24 @@
-//! Turns Avro, Protobuf and JSON Schema records into JSON, with the schemas of a registry.
+//! Calls schema registries, and turns Avro, Protobuf and JSON Schema records into JSON with their schemas.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! [`Decoder`] finds the schema id in a key or value, takes the schema from its `cache` or from the
-//! `registry`, and lets `thalweg_schema_formats` decode the payload. A value that cannot be decoded
-//! is a result like any other. This package never writes to a registry.
+//! A [`Registry`] is the cluster's own, or another registry, which is only read. [`Decoder`] finds the
+//! schema that a key or value names, takes it from its `cache` or from the registry, and lets
+//! `thalweg_schema_formats` decode the payload. A value that cannot be decoded is a result like any other.
 
 mod cache;
 mod decoder;
+mod document;
 mod error;
 mod registry;
+mod remote;
 
-pub use decoder::{Decoded, DecodedRecord, Decoder};
-pub use error::DecodeError;
-pub use registry::{OptionsError, RegistryOptions};
+pub use decoder::{Decoded, DecodedRecord, Decoder, Parts};
+pub use document::{Document, Reference, Version, VersionName, escaped};
+pub use error::{DecodeError, RegistryError};
+pub use registry::Registry;
+pub use remote::{OptionsError, RegistryOptions};
 pub use thalweg_schema_formats::{
-    Annotations, SchemaFormat, SchemaId, may_be_coincidence, schema_id,
+    Annotations, Encoder, IMPORTS_MAX, KEY_SCHEMA_HEADER, SchemaFormat, SchemaId, SchemaKey,
+    VALUE_SCHEMA_HEADER, may_be_coincidence, on_compiler_thread, protobuf_imports, schema_id,
 };

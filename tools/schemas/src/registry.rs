@@ -1,106 +1,120 @@
-//! Fetches a schema and its references through the REST API of Confluent's Schema Registry.
+//! Calls the REST API of a registry: the cluster's own through a client, or another registry over HTTP.
 
 use std::collections::HashSet;
-use std::path::{Path, PathBuf};
+use std::fmt;
+use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::Deserialize;
-use thalweg_download::{DownloadError, Request, Url};
-use thalweg_schema_formats::{Import, SchemaFormat, SchemaId, Source, cause};
-use thalweg_tls::{FileError, KeyFile, Trust};
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use thalweg_client::Admin;
+use thalweg_schema_formats::{IMPORTS_MAX, Import, SOURCE_BYTES_MAX, SchemaKey, Source, cause};
+use tokio::time::timeout;
 
-use crate::error::DecodeError;
+use crate::document::Document;
+use crate::error::RegistryError;
+use crate::remote::{OptionsError, RegistryOptions, Remote};
 
-/// The most schemas that one schema refers to, directly or not.
-const IMPORTS_MAX: usize = 100;
+/// The longest wait of work that may turn out not to need the registry.
+const PROBE_MAX: Duration = Duration::from_secs(2);
 
-/// The largest size of a schema together with its imports.
-const SOURCE_BYTES_MAX: usize = 4 * 1024 * 1024;
+pub struct Registry(Backend);
 
-/// The characters that are escaped in a subject's name.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
-
-/// The address of a registry, and the files for connecting to it.
-#[derive(Clone, Debug, Default)]
-pub struct RegistryOptions {
-    /// The URL below which `/schemas/ids/ID` lies.
-    pub url: String,
-    /// A file with `USER:PASSWORD`, or with a bearer token.
-    pub login_file: Option<PathBuf>,
-    /// The CAs for HTTPS. The default is the system's CAs.
-    pub ca_file: Option<PathBuf>,
-}
-
-/// A mistake in [`RegistryOptions`]. No message repeats the URL, which might contain a password.
-#[derive(Debug, thiserror::Error)]
-pub enum OptionsError {
-    #[error("expected the schema registry's URL, such as http://localhost:8081, without a query")]
-    Url,
-    #[error("the schema registry's URL contains a login; put USER:PASSWORD into a login file")]
-    LoginInUrl,
-    #[error("the schema registry has a CA file, so its URL must begin with https://")]
-    CaWithoutTls,
-    #[error("{}: expected USER:PASSWORD or a token for the schema registry", .0.display())]
-    Login(PathBuf),
-    #[error("cannot use a file for the schema registry: {0}")]
-    File(#[from] FileError),
-}
-
-pub(crate) struct Registry {
-    /// Has no slash at its end.
-    pub(crate) url: String,
-    authorization: Option<String>,
-    trust: Option<Trust>,
-}
-
-/// The response for a schema id, and for a version of a subject.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Document {
-    schema: String,
-    schema_type: Option<SchemaFormat>,
-    references: Option<Vec<Reference>>,
+enum Backend {
+    Cluster(Admin),
+    Remote(Remote),
 }
 
 #[derive(Deserialize)]
-struct Reference {
-    name: String,
-    subject: String,
-    version: i32,
+struct ErrorBody {
+    error_code: u32,
+    message: String,
 }
 
 impl Registry {
-    pub(crate) fn new(options: &RegistryOptions) -> Result<Self, OptionsError> {
-        let url = options.url.trim().trim_end_matches('/');
-        if url.contains('@') {
-            return Err(OptionsError::LoginInUrl);
-        }
-        let parsed = Url::parse(url).filter(|_| !url.contains(['?', '#']));
-        let trust = match (parsed.ok_or(OptionsError::Url)?.is_https(), &options.ca_file) {
-            (true, Some(file)) => Some(Trust::read(file, None)?),
-            (true, None) => Some(Trust::system()?),
-            (false, Some(_)) => return Err(OptionsError::CaWithoutTls),
-            (false, None) => None,
-        };
-        let authorization = options.login_file.as_deref().map(authorization).transpose()?;
-        Ok(Self { url: url.to_owned(), authorization, trust })
+    /// The cluster's registry, with the rights of this client.
+    pub const fn of_cluster(admin: Admin) -> Self {
+        Self(Backend::Cluster(admin))
     }
 
-    /// Fetches a schema, and its references depth first. The caller sets the deadline.
+    /// Reads the files of the options, and blocks meanwhile. Does not contact the registry.
+    pub fn remote(options: &RegistryOptions) -> Result<Self, OptionsError> {
+        Ok(Self(Backend::Remote(Remote::new(options)?)))
+    }
+
+    pub(crate) const fn is_of_cluster(&self) -> bool {
+        matches!(self.0, Backend::Cluster(_))
+    }
+
+    /// `path` begins with a slash, and its names are [escaped](crate::escaped).
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, RegistryError> {
+        self.call("GET", path, Bytes::new()).await
+    }
+
+    /// Like [`Self::get`], with `None` for the status 404.
+    pub async fn find<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, RegistryError> {
+        RegistryError::optional(self.get(path).await)
+    }
+
+    /// Only for the cluster's registry, as [`Self::delete`] is.
+    pub async fn send<T: DeserializeOwned>(
+        &self,
+        method: &str,
+        path: &str,
+        body: &(impl Serialize + Sync),
+    ) -> Result<T, RegistryError> {
+        let body = serde_json::to_vec(body).expect("all keys are texts");
+        self.call(method, path, body.into()).await
+    }
+
+    pub async fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<T, RegistryError> {
+        self.call("DELETE", path, Bytes::new()).await
+    }
+
+    async fn call<T: DeserializeOwned>(
+        &self,
+        method: &str,
+        path: &str,
+        body: Bytes,
+    ) -> Result<T, RegistryError> {
+        // Boxed, so that the futures of all callers stay small.
+        let (body, url) = match &self.0 {
+            Backend::Cluster(admin) => (Box::pin(call(admin, method, path, body)).await?, ""),
+            Backend::Remote(remote) => {
+                assert_eq!(method, "GET", "another registry is only read");
+                (Box::pin(remote.get(path)).await?, remote.url.as_str())
+            }
+        };
+        serde_json::from_slice(&body).map_err(|error| {
+            let problem = "did not return a schema registry's JSON";
+            RegistryError::Unexpected(format!("{url}{path} {problem}: {}", cause(error)))
+        })
+    }
+
+    /// False if this is the cluster's registry, and it is known to have no schema that the client may read.
+    pub async fn may_have_schemas(&self) -> bool {
+        if !self.is_of_cluster() {
+            return true;
+        }
+        let subjects = self.get::<Vec<String>>("/subjects?deleted=true&limit=1&subjectPrefix=:*:");
+        match timeout(PROBE_MAX, subjects).await {
+            Ok(Ok(subjects)) => !subjects.is_empty(),
+            Ok(Err(error)) => !error.shows_no_registry(),
+            Err(_elapsed) => true,
+        }
+    }
+
+    pub async fn document(&self, schema: SchemaKey) -> Result<Document, RegistryError> {
+        self.get(&path_of(schema)).await
+    }
+
+    /// Fetches the references of a schema, depth first.
     ///
     /// As in Confluent's clients, the first reference with a name decides its version, and versions
     /// that were soft-deleted still count.
-    pub(crate) async fn fetch(&self, id: SchemaId) -> Result<Source, DecodeError> {
-        let root = self.get(id, &format!("schemas/ids/{id}")).await?;
-        let format = root.schema_type.unwrap_or_default();
-        let mut bytes = root.schema.len();
+    pub async fn source(&self, root: Document) -> Result<Source, RegistryError> {
+        let (format, mut bytes) = (root.format(), root.schema.len());
         let mut source = Source { format, text: root.schema, imports: Vec::new() };
-        if format == SchemaFormat::Json {
-            // The payload is JSON already.
-            return Ok(source);
-        }
         let mut seen = HashSet::new();
         let mut path = vec![(None, root.references.unwrap_or_default().into_iter())];
         while let Some((import, mut references)) = path.pop() {
@@ -112,70 +126,53 @@ impl Registry {
             if !seen.insert(reference.name.clone()) {
                 continue;
             }
-            let Reference { name, subject, version } = reference;
-            let subject = utf8_percent_encode(&subject, RESERVED).to_string();
-            let location = format!("subjects/{subject}/versions/{version}?deleted=true");
-            let document = self.get(id, &location).await?;
+            let location = format!("{}?deleted=true", reference.target().path());
+            let document: Document = self.get(&location).await?;
             bytes += document.schema.len();
             if seen.len() > IMPORTS_MAX || bytes > SOURCE_BYTES_MAX {
-                let cause = format!(
+                return Err(RegistryError::Unusable(format!(
                     "it refers to more than {IMPORTS_MAX} schemas or {SOURCE_BYTES_MAX} bytes"
-                );
-                return Err(DecodeError::BadSchema { schema: id, cause });
+                )));
             }
-            let import = Import { name, text: document.schema };
+            let import = Import { name: reference.name, text: document.schema };
             path.push((Some(import), document.references.unwrap_or_default().into_iter()));
         }
         Ok(source)
     }
+}
 
-    async fn get(&self, schema: SchemaId, path: &str) -> Result<Document, DecodeError> {
-        let unusable = |cause| DecodeError::BadSchema { schema, cause };
-        let url = Url::parse(&format!("{}/{path}", self.url));
-        let url = url.ok_or_else(|| unusable("the name of a subject is too long".to_owned()))?;
-        let request = Request {
-            url: &url,
-            accept: "application/vnd.schemaregistry.v1+json, application/json",
-            authorization: self.authorization.as_deref(),
-            trust: self.trust.as_ref(),
-        };
-        let body = request.get().await.map_err(|error| self.explain(schema, &url, &error))?;
-        serde_json::from_slice(&body).map_err(|error| {
-            let cause = format!("{url} did not return a schema: {}", cause(error));
-            DecodeError::Missing { schema, cause }
+impl fmt::Display for Registry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match &self.0 {
+            Backend::Cluster(_) => "the cluster's registry",
+            Backend::Remote(remote) => &remote.url,
         })
-    }
-
-    fn explain(&self, schema: SchemaId, url: &Url, error: &DownloadError) -> DecodeError {
-        let status = match error {
-            DownloadError::Status(status) => Some(status.as_u16()),
-            _ => None,
-        };
-        let hint = match status {
-            Some(300..=399) => "; redirects are not followed, so use the final URL",
-            Some(401 | 403) if self.authorization.is_none() => "; name a login file",
-            Some(401 | 403) => "; check the login file and the user's rights",
-            Some(404) => "; check that the producer uses this registry",
-            _ if error.is_about_certificate() => "; name the registry's CA file",
-            _ => "",
-        };
-        let cause = format!("{url}: {error}{hint}");
-        if matches!(status, Some(400 | 403 | 404 | 422)) {
-            DecodeError::Missing { schema, cause }
-        } else {
-            DecodeError::Unavailable { cause }
-        }
     }
 }
 
-/// The value of the header `Authorization`. A token never contains a colon.
-fn authorization(file: &Path) -> Result<String, OptionsError> {
-    let login = KeyFile::read(file)?.password()?;
-    if login.contains(':') {
-        Ok(format!("Basic {}", STANDARD.encode(login)))
-    } else if !login.is_empty() && login.bytes().all(|byte| byte.is_ascii_graphic()) {
-        Ok(format!("Bearer {login}"))
-    } else {
-        Err(OptionsError::Login(file.to_owned()))
+fn path_of(schema: SchemaKey) -> String {
+    match schema {
+        SchemaKey::Id(id) => format!("/schemas/ids/{id}"),
+        SchemaKey::Guid(guid) => format!("/schemas/guids/{guid}"),
     }
+}
+
+async fn call(
+    admin: &Admin,
+    method: &str,
+    path: &str,
+    body: Bytes,
+) -> Result<Bytes, RegistryError> {
+    let response = admin.call_registry(method, path, body).await;
+    let response = response.map_err(|error| RegistryError::Cluster(Box::new(error)))?;
+    if response.is_success() {
+        return Ok(response.body);
+    }
+    let status = response.status;
+    Err(match serde_json::from_slice(&response.body) {
+        Ok(ErrorBody { error_code, message }) => {
+            RegistryError::Refused { status, code: Some(error_code), message }
+        }
+        Err(_) => RegistryError::Unexpected(format!("{path}: status {status}")),
+    })
 }

@@ -6,10 +6,10 @@ use std::str::FromStr;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_client::ConsumedRecord;
-use thalweg_operations::read::{Columns, CsvRows, Encoding, JsonRecord, Parts};
+use thalweg_operations::read::{Columns, CsvRows, Encoding, JsonRecord};
 use thalweg_operations::values::printable;
 use thalweg_operations::{Failure, binary, timestamp};
-use thalweg_schemas::DecodedRecord;
+use thalweg_schemas::{DecodedRecord, Parts};
 
 /// The output format of each record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,15 +80,22 @@ impl Format {
         }
     }
 
-    /// The parts of a record that this format prints.
-    pub(crate) fn parts(&self) -> Parts {
+    /// The parts of a record that this format prints decoded. Without `decodes_raw`, exact bytes stay exact.
+    pub(crate) fn parts(&self, decodes_raw: bool) -> Parts {
         match self {
-            Self::Value => Parts { key: false, value: true },
-            Self::Json | Self::Csv(_) => Parts::ALL,
-            Self::Pattern(pieces) => Parts {
-                key: pieces.iter().any(|piece| matches!(piece, Piece::Key(_))),
-                value: pieces.iter().any(|piece| matches!(piece, Piece::Value(_) | Piece::Type)),
-            },
+            Self::Value => Parts { key: false, value: decodes_raw },
+            Self::Json | Self::Csv(_) => Parts::default(),
+            Self::Pattern(pieces) => {
+                let is_decoded = |part: fn(Style) -> Piece| {
+                    if pieces.contains(&part(Style::Raw)) {
+                        decodes_raw
+                    } else {
+                        pieces.contains(&part(Style::Readable))
+                    }
+                };
+                let value = is_decoded(Piece::Value) || pieces.contains(&Piece::Type);
+                Parts { key: is_decoded(Piece::Key), value }
+            }
         }
     }
 }

@@ -28,14 +28,15 @@ impl ConsumeArgs {
     }
 
     async fn read(self, console: &mut Console) -> Result<(), Failure> {
-        let decoder = WarningDecoder::new(self.registry.decoder()?, self.encoding);
         let client = self.client()?;
         let format = self.format.clone().unwrap_or(if console.is_json() {
             Format::Json
         } else {
             Format::Value
         });
-        let decoder = decoder.only(format.parts());
+        let parts = format.parts(self.registry.decodes_raw_output(console));
+        let decoder =
+            WarningDecoder::new(self.registry.decoder(&client)?.only(parts), self.encoding);
         let printer =
             Printer::new(format.with(self.columns.as_ref(), self.encoding)?, self.encoding);
         let Some(group) = &self.group else {

@@ -44,15 +44,15 @@ impl FindArgs {
         console: &mut Console,
         spinner: &ProgressBar,
     ) -> Result<Ending, Failure> {
-        let request = self.request(self.registry.decoder()?);
-        let mut decoder = WarningDecoder::new(request.decoder.clone(), self.encoding);
-        if let Some(format) = &self.format {
-            decoder = decoder.only(format.parts());
-        }
+        let client = self.connect.client()?;
+        let request = self.request(self.registry.decoder(&client)?);
+        let decodes_raw = self.registry.decodes_raw_output(console);
+        let parts = self.format.as_ref().map(|it| it.parts(decodes_raw)).unwrap_or_default();
+        let mut decoder = WarningDecoder::new(request.decoder.clone().only(parts), self.encoding);
         let format = self.format.clone().map(|it| it.with(self.columns.as_ref(), self.encoding));
         let printer = format.transpose()?.map(|format| Printer::new(format, self.encoding));
         let printer = printer.as_ref();
-        let mut finder = Finder::start(&self.connect.client()?, &request).await?;
+        let mut finder = Finder::start(&client, &request).await?;
         printer.map_or(Ok(()), |printer| printer.begin(console.out()))?;
         let mut signals = EndSignals::watch()?;
         let mut reported: Option<Started> = None;

@@ -25,7 +25,8 @@ pub struct Options {
     /// The origins of other pages that may use the API.
     pub origins: Vec<String>,
     pub commands: CommandOptions,
-    pub decoder: Decoder,
+    /// `None` lets each caller decode with the cluster's registry, and with the caller's rights.
+    pub decoder: Option<Decoder>,
     /// Ends streams and background tasks.
     pub stopping: CancellationToken,
 }

@@ -85,8 +85,8 @@ impl Web {
         self.options().provider.as_ref().filter(|_| self.has_logins())
     }
 
-    pub(crate) fn decoder(&self) -> &Decoder {
-        &self.options().decoder
+    pub(crate) fn decoder(&self, caller: &Caller) -> Decoder {
+        self.options().decoder.as_ref().unwrap_or(caller.decoder()).clone()
     }
 
     pub(crate) fn stopping(&self) -> &CancellationToken {

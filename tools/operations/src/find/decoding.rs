@@ -1,12 +1,12 @@
 //! Tests the keys and values that have a schema.
 //!
-//! Brokers know no schemas. They test all other keys and values, and send those in a registry's framing here.
+//! Brokers know no schemas. They test all other keys and values, and send those that name a schema here.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 use thalweg_client::{FoundRecord, RecordFilter};
-use thalweg_schemas::{DecodeError, Decoded, Decoder};
+use thalweg_schemas::{DecodeError, Decoded, Decoder, Parts};
 
 use super::request::FindRequest;
 
@@ -14,6 +14,7 @@ use super::request::FindRequest;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Undecoded {
     pub(super) count: u64,
+    /// The first error, unless it only says that the cluster's registry lacks the schema.
     pub(super) first_error: Option<DecodeError>,
 }
 
@@ -27,11 +28,11 @@ pub(super) struct DecodingFilter {
 
 impl DecodingFilter {
     /// `None` if the brokers can run the whole filter.
-    pub(super) fn new(request: &FindRequest, filter: &RecordFilter) -> Option<Arc<Self>> {
-        let decoder = &request.decoder;
-        (decoder.has_registry() && (filter.tests_values() || filter.decodes_key)).then(|| {
-            let (decoder, filter) = (decoder.for_search(&request.topic), filter.clone());
-            Arc::new(Self { decoder, filter, undecoded: Mutex::default() })
+    pub(super) async fn new(request: &FindRequest, filter: &RecordFilter) -> Option<Arc<Self>> {
+        let parts = Parts { key: filter.decodes_key, value: filter.tests_values() };
+        ((parts.key || parts.value) && request.decoder.may_have_schemas().await).then(|| {
+            let decoder = request.decoder.for_search(&request.topic).only(parts);
+            Arc::new(Self { decoder, filter: filter.clone(), undecoded: Mutex::default() })
         })
     }
 
@@ -42,6 +43,7 @@ impl DecodingFilter {
             match self.matches(&record).await {
                 Ok(true) => hits.push(record),
                 Ok(false) => {}
+                Err(DecodeError::NotRegistered { .. }) => self.undecoded().count += 1,
                 Err(error) => {
                     let mut undecoded = self.undecoded();
                     undecoded.count += 1;
@@ -55,10 +57,7 @@ impl DecodingFilter {
     /// Fails if the result depends on a part that cannot be decoded.
     async fn matches(&self, record: &FoundRecord) -> Result<bool, DecodeError> {
         let (filter, key, value) = (&self.filter, record.key.as_deref(), record.value.as_deref());
-        let decoded = self
-            .decoder
-            .record(key.filter(|_| filter.decodes_key), value.filter(|_| filter.tests_values()));
-        let decoded = decoded.await;
+        let decoded = self.decoder.record(key, value, record.headers.borrow()).await;
         let is_same_key = filter.matches_key(key);
         let key = judge(decoded.key, is_same_key, |json| is_same_key || matches_key(filter, json));
         let value = judge(decoded.value, filter.matches_value(value), |json| {

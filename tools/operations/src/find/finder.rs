@@ -51,7 +51,7 @@ impl Finder {
     pub async fn start(client: &Client, request: &FindRequest) -> Result<Self, Failure> {
         let topic = TopicName::new(&request.topic).map_err(ConfigError::from)?;
         let mut filter = request.filter();
-        let decoding = DecodingFilter::new(request, &filter);
+        let decoding = DecodingFilter::new(request, &filter).await;
         let search = match decoding.clone() {
             Some(decoding) => {
                 if let Some(text) = request.key_text()
@@ -173,15 +173,16 @@ impl Finder {
     }
 
     fn undecoded(&self) -> Option<UndecodedValues> {
-        if let Some(decoding) = &self.decoding {
-            let Undecoded { count, first_error } = decoding.undecoded().clone();
-            return Some(UndecodedValues {
-                count,
-                error: first_error?.to_string(),
-                is_failure: true,
-            });
+        let Undecoded { count, first_error } = match &self.decoding {
+            Some(decoding) => decoding.undecoded().clone(),
+            None => Undecoded {
+                count: self.search.progress().undecoded.max(self.has_framed_keys.into()),
+                first_error: None,
+            },
+        };
+        if let Some(error) = first_error {
+            return Some(UndecodedValues { count, error: error.to_string(), is_failure: true });
         }
-        let count = self.search.progress().undecoded.max(self.has_framed_keys.into());
         (count > 0).then(|| UndecodedValues {
             count,
             error: NO_REGISTRY.to_owned(),

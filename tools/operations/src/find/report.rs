@@ -98,7 +98,7 @@ pub struct UndecodedValues {
     pub count: u64,
     /// The reason for the first of these records.
     pub error: String,
-    /// False if no registry was named, so that nothing has failed.
+    /// False if no registry with their schemas was named, so that nothing has failed.
     #[serde(skip)]
     pub is_failure: bool,
 }

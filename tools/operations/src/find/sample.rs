@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use thalweg_client::{Client, Isolation, PartitionRange};
-use thalweg_schemas::schema_id;
+use thalweg_schemas::{KEY_SCHEMA_HEADER, schema_id};
 use tokio::time::timeout;
 
 use super::request::FindRequest;
@@ -48,7 +48,9 @@ async fn sample(client: &Client, request: &ReadRequest) -> Result<bool, Failure>
     for ends in [newest, oldest] {
         let mut consumer = request.builder(client).ranges(&ends).build().await?;
         while let Some(record) = consumer.next().await {
-            if record?.key.as_deref().and_then(schema_id).is_some() {
+            let record = record?;
+            let is_framed = record.key.as_deref().and_then(schema_id).is_some();
+            if is_framed || record.headers.last(KEY_SCHEMA_HEADER).is_some() {
                 return Ok(true);
             }
         }

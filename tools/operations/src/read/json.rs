@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::ConsumedRecord;
-use thalweg_schemas::{Annotations, Decoded, DecodedRecord, Decoder, SchemaFormat};
+use thalweg_schemas::{Annotations, Decoded, DecodedRecord, Decoder, SchemaFormat, SchemaKey};
 
 use crate::values::exact;
 
@@ -23,41 +23,14 @@ pub enum Encoding {
     Base64,
 }
 
-/// The parts of a record that are shown, and so are worth decoding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Parts {
-    pub key: bool,
-    pub value: bool,
-}
-
-impl Parts {
-    pub const ALL: Self = Self { key: true, value: true };
-}
-
 impl Encoding {
     /// Decodes a key and a value that have a schema. Base64 asks for the bytes, so then nothing is decoded.
     pub async fn decode(self, decoder: &Decoder, record: &ConsumedRecord) -> DecodedRecord {
-        self.decode_parts(decoder, record, Parts::ALL).await
-    }
-
-    /// The same for some parts. The other parts cause no request to the registry, and no error.
-    pub async fn decode_parts(
-        self,
-        decoder: &Decoder,
-        record: &ConsumedRecord,
-        parts: Parts,
-    ) -> DecodedRecord {
         if self == Self::Base64 {
             return DecodedRecord::NONE;
         }
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
-        DecodedRecord {
-            key: decoder
-                .for_topic(record.topic.as_str())
-                .key(key.filter(|_| parts.key).unwrap_or_default(), value)
-                .await,
-            value: decoder.decode(value.filter(|_| parts.value).unwrap_or_default()).await,
-        }
+        decoder.for_topic(record.topic.as_str()).record(key, value, record.headers.borrow()).await
     }
 }
 
@@ -93,7 +66,11 @@ pub struct JsonRecord<'a> {
 /// The schema of a key or value. Without an `error`, the key or value is the text of its JSON.
 #[derive(Debug, Serialize, JsonSchema)]
 struct RecordSchema {
+    /// 0 if the record names its schema by a guid.
     id: u32,
+    /// The guid in the record's header.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    guid: Option<String>,
     /// `avro`, `protobuf` or `json`; null if the schema is missing.
     format: Option<&'static str>,
     /// The reason why the bytes were not decoded.
@@ -116,8 +93,13 @@ impl From<&Decoded> for RecordSchema {
     fn from(decoded: &Decoded) -> Self {
         let Annotations { type_name, branches, raw_fields, other_reading } =
             decoded.annotations.clone();
+        let (id, guid) = match decoded.schema {
+            SchemaKey::Id(id) => (id.get(), None),
+            SchemaKey::Guid(guid) => (0, Some(guid.to_string())),
+        };
         Self {
-            id: decoded.schema.get(),
+            id,
+            guid,
             format: decoded.format.map(SchemaFormat::name),
             error: decoded.json.as_ref().err().map(ToString::to_string),
             type_name,

@@ -20,7 +20,7 @@ mod start;
 pub use column::{Column, Columns};
 pub use export::CsvRows;
 pub use gap::{Gap, Reason};
-pub use json::{Encoding, JsonRecord, Parts};
+pub use json::{Encoding, JsonRecord};
 pub use page::{Page, newest, page};
 pub(crate) use path::{parse_path, quoted};
 pub use positions::Positions;

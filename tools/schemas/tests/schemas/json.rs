@@ -1,6 +1,7 @@
 //! The framing, and values with a JSON Schema.
 
 use thalweg_harness::schemas::framed;
+use thalweg_protocol::batch::HeadersRef;
 use thalweg_schemas::{DecodedRecord, Decoder, SchemaFormat};
 
 use crate::support::Setup;
@@ -36,7 +37,7 @@ async fn other_bytes_cause_no_request() {
     for bytes in [&b""[..], b"{}", b"\0\0\0\x01", &17_u64.to_be_bytes(), &framed(1 << 31, b"1")] {
         assert_eq!(setup.decoder.decode(bytes).await, None, "{bytes:?}");
     }
-    assert_eq!(setup.decoder.record(None, None).await, DecodedRecord::NONE);
+    assert_eq!(setup.decoder.record(None, None, HeadersRef::default()).await, DecodedRecord::NONE);
     assert_eq!(Decoder::default().decode(&framed(1, b"1")).await, None);
     assert_eq!(setup.registry.requests(), 0);
 }
@@ -44,7 +45,10 @@ async fn other_bytes_cause_no_request() {
 #[tokio::test]
 async fn key_and_value_are_decoded_separately() {
     let setup = Setup::new("JSON", &["{}"]);
-    let record = setup.decoder.record(Some(&framed(2, b"1")), Some(&framed(1, b"2"))).await;
+    let record = setup
+        .decoder
+        .record(Some(&framed(2, b"1")), Some(&framed(1, b"2")), HeadersRef::default())
+        .await;
     assert_eq!((record.key_json(), record.value_json()), (None, Some("2")));
     assert!(record.error().unwrap().to_string().starts_with("cannot get schema 2"));
     assert_eq!(record.value.unwrap().format, Some(SchemaFormat::Json));

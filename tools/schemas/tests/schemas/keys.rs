@@ -1,6 +1,7 @@
 //! Keys that only resemble the framing.
 
 use thalweg_harness::schemas::{avro_bytes, avro_long, framed};
+use thalweg_protocol::batch::HeadersRef;
 use thalweg_schemas::DecodeError;
 
 use crate::support::Setup;
@@ -13,14 +14,17 @@ async fn integer_keys_cause_few_requests_and_no_error() {
     let value = framed(1, &avro_long(7));
     let longs = (0..200_i64).map(|it| (1_000_000_000_000 + it * 100_000_000).to_be_bytes());
     for key in longs {
-        let record = setup.decoder.record(Some(&key), Some(&value)).await;
+        let record = setup.decoder.record(Some(&key), Some(&value), HeadersRef::default()).await;
         assert_eq!((&record.key, record.value_json()), (&None, Some(r#"{"id":7}"#)));
     }
     // A slow machine gets a few more requests every ten seconds.
     assert!(setup.registry.requests() < 50, "{}", setup.registry.requests());
 
     let key = framed(2, &avro_bytes("de"));
-    let other_topic = setup.decoder.record(Some(&key), Some(&framed(3, &avro_long(7)))).await;
+    let other_topic = setup
+        .decoder
+        .record(Some(&key), Some(&framed(3, &avro_long(7))), HeadersRef::default())
+        .await;
     assert_eq!(other_topic.key_json(), Some(r#""de""#));
 }
 
@@ -52,7 +56,9 @@ async fn integer_keys_spoil_no_other_topic() {
     }
     // An id of another magnitude is tried even in the same topic.
     for (decoder, id) in [(setup.decoder.for_topic("countries"), 100), (numbers, 1)] {
-        let record = decoder.record(Some(&framed(id, &avro_bytes("de"))), Some(b"{}")).await;
+        let record = decoder
+            .record(Some(&framed(id, &avro_bytes("de"))), Some(b"{}"), HeadersRef::default())
+            .await;
         assert_eq!(record.key_json(), Some(r#""de""#));
     }
 }

@@ -167,7 +167,7 @@ fn types_and_raw_fields_are_named_by_every_tool() {
     assert_eq!(schema["branches"], json!({".event": "shop.Deleted"}));
     assert_eq!(schema["raw_fields"], json!([".event.by"]));
     let mut documented = documented("key_schema, value_schema");
-    assert!(documented.remove("other_reading"));
+    assert!(documented.remove("other_reading") && documented.remove("guid"));
     assert_eq!(names(schema), documented);
     let hit = setup.decoding("find orders --contains Zo").good().stdout;
     assert!(hit.contains("type   shop.Deleted at .event"), "{hit}");

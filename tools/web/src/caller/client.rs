@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use futures_util::future::BoxFuture;
 use thalweg_client::{Client, ClientBuilder, ConfigError};
 use thalweg_operations::read::Reader;
+use thalweg_schemas::Decoder;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::HttpError;
@@ -27,6 +28,8 @@ struct State {
     login_options: Vec<String>,
     builder: ClientBuilder,
     client: Client,
+    /// Not shared, because its cache has only the schemas that this caller may read.
+    decoder: Decoder,
     /// At most one value of each type.
     cached: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
 }
@@ -43,8 +46,8 @@ impl Caller {
         builder: ClientBuilder,
     ) -> Result<Self, ConfigError> {
         let client = builder.clone().build()?;
-        let state =
-            Arc::new(State { user, login_options, builder, client, cached: Mutex::default() });
+        let (decoder, cached) = (Decoder::of_cluster(client.admin()), Mutex::default());
+        let state = Arc::new(State { user, login_options, builder, client, decoder, cached });
         Ok(Self { state, session_ended: None })
     }
 
@@ -72,6 +75,11 @@ impl Caller {
     /// A client with connections of its own, because long polls would fill a shared connection.
     pub(crate) fn own_client(&self) -> Result<Client, HttpError> {
         Ok(self.state.builder.clone().metadata_age_max(Reader::METADATA_AGE_MAX).build()?)
+    }
+
+    /// Decodes with the cluster's registry.
+    pub(crate) fn decoder(&self) -> &Decoder {
+        &self.state.decoder
     }
 
     pub(crate) fn user(&self) -> Option<&str> {

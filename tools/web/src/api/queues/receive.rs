@@ -82,7 +82,7 @@ pub(super) async fn receive(
     }
     let returns: Vec<_> =
         deliveries.iter().map(|it| Acknowledgement::new(&it.receipt, Verdict::Return)).collect();
-    match lines(&web, deliveries, query.encoding.unwrap_or_default()).await {
+    match lines(&web, &caller, deliveries, query.encoding.unwrap_or_default()).await {
         Ok(body) => Ok(([(CONTENT_TYPE, "application/x-ndjson")], body).into_response()),
         Err(failure) => {
             // If this fails, the locks expire.
@@ -92,13 +92,18 @@ pub(super) async fn receive(
     }
 }
 
-async fn lines(web: &Web, deliveries: Vec<Delivery>, encoding: Encoding) -> Result<Bytes, Failure> {
+async fn lines(
+    web: &Web,
+    caller: &Caller,
+    deliveries: Vec<Delivery>,
+    encoding: Encoding,
+) -> Result<Bytes, Failure> {
     let mut body = Budgeted { bytes: Vec::new(), memory: web.records_budget().reservation() };
-    let started = clock::now();
+    let (decoder, started) = (web.decoder(caller), clock::now());
     for delivery in deliveries {
         let lock = delivery.lock;
         let (record, receipt) = delivery.into_parts();
-        let decoded = encoding.decode(web.decoder(), &record).await;
+        let decoded = encoding.decode(&decoder, &record).await;
         // The schema registry may have taken a part of the lock's time.
         let lock = lock.saturating_sub(clock::now() - started);
         let job = JsonJob::new(JsonRecord::new(&record, &decoded, encoding), &receipt, lock);

@@ -120,7 +120,7 @@ pub(super) async fn find(
 ) -> Result<Response, HttpError> {
     let encoding = query.encoding.unwrap_or_default();
     let file = Download::requested(&topic, query.download, query.columns.as_deref(), encoding)?;
-    let request = FindRequest { decoder: web.decoder().clone(), ..query.request(&topic)? };
+    let request = FindRequest { decoder: web.decoder(&caller), ..query.request(&topic)? };
     let finder = Finder::start(&caller.own_client()?, &request).await?;
     let search = Search {
         finder,

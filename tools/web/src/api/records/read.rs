@@ -143,7 +143,7 @@ pub(super) async fn read(
     }
     let records = Records {
         reader,
-        decoder: web.decoder().clone(),
+        decoder: web.decoder(&caller),
         encoding,
         file: file.clone(),
         left: query.count.unwrap_or(u64::MAX),

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use thalweg_client::ConsumedRecord;
 use thalweg_operations::find::GroupPosition;
-use thalweg_operations::read::{Columns, Place};
+use thalweg_operations::read::{Columns, Encoding, Place};
 use thalweg_operations::{timestamp, values};
 use thalweg_schemas::Decoder;
 
@@ -54,7 +54,7 @@ impl Table {
         groups: Option<&[GroupPosition]>,
     ) -> Markup {
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
-        let decoded = self.decoder.for_topic(record.topic.as_str()).record(key, value).await;
+        let decoded = Encoding::Text.decode(&self.decoder, record).await;
         let document = decoded.value_json().map(str::as_bytes).or(value).unwrap_or_default();
         let (partition, offset) = (record.partition.get(), record.offset.get());
         let place = Place { partition, offset };

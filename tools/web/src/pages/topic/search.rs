@@ -214,9 +214,9 @@ async fn search(
     Path(topic): Path<String>,
     Form(search): Form<Search>,
 ) -> Result<Response, HttpError> {
-    let request = FindRequest { decoder: web.decoder().clone(), ..search.request(&topic)? };
+    let request = FindRequest { decoder: web.decoder(&caller), ..search.request(&topic)? };
     let table =
-        record::Table { decoder: web.decoder().clone(), columns: form::columns(&search.columns)? };
+        record::Table { decoder: web.decoder(&caller), columns: form::columns(&search.columns)? };
     let finder = Finder::start(&caller.own_client()?, &request).await?;
     let running = Running { topic, search, finder, table };
     let updates = stream::unfold(Some(running), |running| async move {

@@ -62,7 +62,7 @@ async fn follow(
     Path(topic): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
-    let (client, decoder) = (caller.own_client()?, web.decoder().clone());
+    let (client, decoder) = (caller.own_client()?, web.decoder(&caller));
     let table = record::Table { decoder, columns: form::columns(&query.columns)? };
     let request =
         ReadRequest { partition: form::partition(&query.partition)?, ..web.read_request(&topic) };
