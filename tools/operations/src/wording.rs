@@ -40,7 +40,10 @@ const HTTP_FORMS: &[(&str, &str)] = &[
 ];
 
 /// The options that describe the input of `produce`.
-const INPUT_FORMS: [(&str, &str); 9] = [
+const INPUT_FORMS: [(&str, &str); 12] = [
+    ("`--value-schema`", "`value_schema`"),
+    ("`--key-schema`", "`key_schema`"),
+    ("`--message`", "`message`"),
     ("`--format csv`", "`format=csv`"),
     ("`--format bytes`", "`format=bytes`"),
     ("`--format json`", "`format=json`"),
@@ -82,6 +85,7 @@ fn request(command: &str) -> Option<String> {
             let (key, value) = setting.split_once('=')?;
             format!("PATCH /v1/topics/{name} {{\"configs\":{{{key:?}:{value:?}}}}}")
         }
+        ["schema", "list"] => "GET /registry/subjects".to_owned(),
         ["cluster", "status"] => "GET /v1/cluster".to_owned(),
         ["remote", "status"] => "GET /v1/remote".to_owned(),
         ["cluster", "moves"] => "GET /v1/cluster/moves".to_owned(),

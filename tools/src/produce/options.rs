@@ -12,9 +12,12 @@ use thalweg_client::{
 };
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::publish::{self, FieldPath, Format, KeySource, Shape, TopicRules};
+use thalweg_operations::publish::{
+    self, EncoderCache, Encoders, FieldPath, Format, KeySource, SchemaOptions, Shape, TopicRules,
+};
 use thalweg_operations::text::{self, CsvOptions};
 use thalweg_operations::values;
+use thalweg_schemas::VersionName;
 
 use super::lines::{Input, total_bytes};
 use super::progress::{Audience, Progress};
@@ -32,6 +35,7 @@ use crate::signals::EndSignals;
 #[command(after_help = "Examples:\n  \
     thalweg produce events --file events.jsonl --key-field properties.net\n  \
     thalweg produce customers --file customers.csv --format csv --key-field id\n  \
+    thalweg produce orders --file orders.jsonl --value-schema orders-value\n  \
     tail -F app.log | thalweg produce logs --compression zstd --header host=web-1\n  \
     thalweg consume orders --format json | thalweg produce orders-copy --format json\n  \
     echo user-7 | thalweg produce users --format key        (a tombstone: it deletes the key)")]
@@ -76,6 +80,19 @@ pub(crate) struct ProduceArgs {
     /// The field or column that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339
     #[arg(long, value_name = "FIELD")]
     timestamp_field: Option<FieldPath>,
+
+    /// Encode each value, which is JSON, with this schema of the cluster's registry (default version: the latest)
+    #[arg(long, value_name = "SUBJECT[@VERSION]", add = ArgValueCandidates::new(complete::subjects))]
+    value_schema: Option<VersionName>,
+
+    /// Encode each key with this schema; a key is JSON, or the content of a string
+    #[arg(long, value_name = "SUBJECT[@VERSION]", add = ArgValueCandidates::new(complete::subjects))]
+    key_schema: Option<VersionName>,
+
+    /// The Protobuf message of the values, or their record in an Avro union; without --value-schema, that of the keys
+    /// (default: the first)
+    #[arg(long, value_name = "TYPE")]
+    message: Option<String>,
 
     /// A header for every record; may be given several times
     #[arg(long = "header", value_name = "NAME=VALUE", value_parser = values::pair)]
@@ -182,13 +199,14 @@ impl ProduceArgs {
     }
 
     async fn publish(self, console: &mut Console) -> Result<(), Failure> {
-        let shape = self.shape()?;
+        let mut shape = self.shape()?;
         if self.transaction.is_some() && !matches!(self.acks, AcksName::All) {
             return Err(Failure::usage("--transaction needs --acks all: leave out --acks"));
         }
         let client = self.connect.client()?;
         // Check first, so that an unreachable broker or an unknown topic is reported at once.
         let described = client.admin().describe_topic(&self.topic).await?;
+        shape.encoders = EncoderCache::default().get(&client, &self.schemas()).await?;
         let signals = EndSignals::watch()?;
         let rules = TopicRules::new(&described, self.is_compressed());
         if let Some(warning) = rules.delay_warning(&shape) {
@@ -270,6 +288,11 @@ impl ProduceArgs {
         builder
     }
 
+    fn schemas(&self) -> SchemaOptions {
+        let (key, value) = (self.key_schema.clone(), self.value_schema.clone());
+        SchemaOptions { key, value, message: self.message.clone() }
+    }
+
     fn shape(&self) -> Result<Shape, Failure> {
         let key = match (&self.key, &self.key_separator, &self.key_field) {
             (Some(key), _, _) => KeySource::Fixed(key.clone()),
@@ -291,6 +314,7 @@ impl ProduceArgs {
             delay: self.delay,
             partition: self.partition,
             keeps_partitions: self.keep_partitions,
+            encoders: Encoders::default(),
         };
         shape.check()?;
         Ok(shape)

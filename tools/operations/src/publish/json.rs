@@ -10,9 +10,10 @@ use serde_json::value::RawValue;
 use thalweg_client::TimestampMs;
 
 use super::draft::{Draft, Header};
+use super::encoding::Encoders;
 use crate::{text, timestamp};
 
-/// The fields of a record. Topic and schemas are accepted but ignored, and the partition is read only on request.
+/// The fields of a record. The topic is accepted but ignored, and the partition is read only on request.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Printed<'a> {
@@ -35,10 +36,8 @@ struct Printed<'a> {
     key_base64: Option<String>,
     value_base64: Option<String>,
     headers_base64: Option<Vec<(String, Option<String>)>>,
-    #[serde(rename = "key_schema")]
-    _key_schema: Option<IgnoredAny>,
-    #[serde(rename = "value_schema")]
-    _value_schema: Option<IgnoredAny>,
+    key_schema: Option<IgnoredAny>,
+    value_schema: Option<IgnoredAny>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -51,8 +50,8 @@ enum Encoding {
 pub(super) const LIST_HINT: &str =
     "; expected one value on each line (JSON Lines): convert the array with `jq -c '.[]' FILE`";
 
-/// Parses a line.
-pub(super) fn record(line: &[u8]) -> Result<Draft<'_>, String> {
+/// Parses a line. A part that was decoded keeps its bytes, unless it has an encoder, which needs its JSON.
+pub(super) fn record<'a>(line: &'a [u8], encoders: &Encoders) -> Result<Draft<'a>, String> {
     let explain = |problem: String| {
         format!(
             "it is no record as `consume --format json` prints it, such as {{\"key\":\"a\",\"value\":\"b\"}}: {problem}"
@@ -75,8 +74,11 @@ pub(super) fn record(line: &[u8]) -> Result<Draft<'_>, String> {
             text => Ok(text.map(|text| text.into_owned().into_bytes())),
         },
     };
-    let key = field("key", printed.key, printed.key_base64)?;
-    let value = field("value", Some(printed.value), printed.value_base64)?;
+    let encodes_key = encoders.encodes_keys() && printed.key_schema.is_some();
+    let key = field("key", printed.key, printed.key_base64.filter(|_| !encodes_key))?;
+    let encodes_value = encoders.encodes_values() && printed.value_schema.is_some();
+    let value =
+        field("value", Some(printed.value), printed.value_base64.filter(|_| !encodes_value))?;
     let headers = match printed.headers_base64 {
         Some(headers) => {
             headers.into_iter().map(|(name, value)| exact_header(name, value)).collect()
@@ -186,7 +188,7 @@ mod tests {
     use super::*;
 
     fn check(line: &str, key: Option<&[u8]>, value: Option<&[u8]>) {
-        let read = record(line.as_bytes()).unwrap();
+        let read = record(line.as_bytes(), &Encoders::default()).unwrap();
         assert_eq!((read.key.as_deref(), read.value.as_deref()), (key, value), "{line}");
     }
 
@@ -202,7 +204,7 @@ mod tests {
     #[test]
     fn whole_records_are_read() {
         let line = r#"{"topic":"t","partition":1,"offset":7,"timestamp":5,"key":null,"value":"v","headers":[["a","1"],["a",null]]}"#;
-        let read = record(line.as_bytes()).unwrap();
+        let read = record(line.as_bytes(), &Encoders::default()).unwrap();
         let value = Some(Cow::Borrowed(&b"1"[..]));
         assert_eq!(read.headers, [("a".into(), value), ("a".into(), None)]);
         assert_eq!(read.timestamp, Some(TimestampMs::new(5)));
@@ -212,7 +214,7 @@ mod tests {
     fn times_are_copied_or_read_as_people_write_them() {
         let time = |fields: &str| {
             let line = format!("{{\"value\":\"\",{fields}}}");
-            record(line.as_bytes()).unwrap().timestamp.map(TimestampMs::get)
+            record(line.as_bytes(), &Encoders::default()).unwrap().timestamp.map(TimestampMs::get)
         };
         assert_eq!(time(r#""offset":1,"timestamp":1517443200"#), Some(1_517_443_200));
         assert_eq!(time(r#""offset":1,"timestamp":-7"#), Some(-7));
@@ -234,7 +236,7 @@ mod tests {
             (r#"{"value":"a","key_base64":"?"}"#, "its key is no base64"),
             (r#"{"value":"a","timestamp":"soon"}"#, "its timestamp is"),
         ] {
-            let error = record(line.as_bytes()).unwrap_err();
+            let error = record(line.as_bytes(), &Encoders::default()).unwrap_err();
             assert!(error.contains(expected), "{line}: {error}");
         }
     }

@@ -9,6 +9,7 @@ use serde_json::value::RawValue;
 use thalweg_client::{DELIVER_AT_HEADER, Record};
 
 use super::draft::Draft;
+use super::encoding::Encoders;
 use super::fields::FieldPath;
 use super::json;
 use super::table;
@@ -60,6 +61,7 @@ pub struct Shape {
     pub partition: Option<i32>,
     /// Whether a whole record goes to the partition that it names.
     pub keeps_partitions: bool,
+    pub encoders: Encoders,
 }
 
 impl Format {
@@ -82,6 +84,7 @@ impl Shape {
             delay: None,
             partition: None,
             keeps_partitions: false,
+            encoders: Encoders::default(),
         }
     }
 
@@ -111,7 +114,10 @@ impl Shape {
 
     /// Whether each line is JSON and so must be UTF-8.
     pub fn is_json(&self) -> bool {
-        matches!(self.format, Format::Json | Format::Csv) || self.has_fields()
+        let is_encoded = self.encoders.encodes_values() && self.format.is_value();
+        matches!(self.format, Format::Json | Format::Csv)
+            || self.has_fields()
+            || (is_encoded && !matches!(self.key, KeySource::Before(_)))
     }
 
     fn has_fields(&self) -> bool {
@@ -122,7 +128,7 @@ impl Shape {
     /// value would replace that of the line before. Otherwise an empty line is a record with an empty value.
     pub fn draft<'a>(&'a self, line: &'a [u8]) -> Result<Option<Draft<'a>>, String> {
         let has_fields = self.has_fields();
-        let needs_content = has_fields
+        let needs_content = self.is_json()
             || !self.format.is_value()
             || matches!(self.key, KeySource::Before(_))
             || (self.format == Format::Value && matches!(self.key, KeySource::Fixed(_)));
@@ -134,7 +140,7 @@ impl Shape {
                 Draft { value: Some(line.into()), ..Draft::default() }
             }
             Format::Key => Draft { key: Some(line.into()), ..Draft::default() },
-            Format::Json => json::record(line)?,
+            Format::Json => json::record(line, &self.encoders)?,
         };
         if has_fields {
             let json = serde_json::from_slice::<&RawValue>(line).map_err(|error| {
@@ -162,6 +168,7 @@ impl Shape {
             }
             KeySource::Line | KeySource::Field(_) => {}
         }
+        self.encoders.apply(&mut draft)?;
         if let Some(delay) = self.delay {
             let delay_ms = i64::try_from(delay.as_millis()).unwrap_or(i64::MAX);
             let due = wall_clock().get().saturating_add(delay_ms).to_string();

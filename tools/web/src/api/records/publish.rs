@@ -5,7 +5,8 @@ use axum::response::{IntoResponse, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_operations::publish::{
-    Body, Content, Format, KeySource, Publication, Publisher, Shape, separator,
+    Body, Content, EncoderCache, Encoders, Format, KeySource, Publication, Publisher,
+    SchemaOptions, Shape, separator,
 };
 use thalweg_operations::text::{CsvOptions, cell_separator};
 use thalweg_operations::{Failure, FailureKind, values, wording};
@@ -37,6 +38,12 @@ pub(super) struct PublishQuery {
     key_field: Option<String>,
     /// The field or column that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339.
     timestamp_field: Option<String>,
+    /// Encode each value, which is JSON, with this schema of the cluster's registry: `SUBJECT` or `SUBJECT@VERSION`.
+    value_schema: Option<String>,
+    /// Encode each key with this schema. A key is JSON, or the content of a string.
+    key_schema: Option<String>,
+    /// The Protobuf message of the values, or their record in an Avro union; without `value_schema`, that of the keys.
+    message: Option<String>,
     /// A header for every record, written as `NAME=VALUE`.
     #[serde(default)]
     header: Vec<String>,
@@ -81,6 +88,15 @@ impl PublishQuery {
             delay: optional("delay", self.delay.as_deref(), values::duration_with_unit)?,
             partition: self.partition,
             keeps_partitions: self.keep_partitions,
+            encoders: Encoders::default(),
+        })
+    }
+
+    fn schemas(&self) -> Result<SchemaOptions, HttpError> {
+        Ok(SchemaOptions {
+            key: optional("key_schema", self.key_schema.as_deref(), str::parse)?,
+            value: optional("value_schema", self.value_schema.as_deref(), str::parse)?,
+            message: self.message.clone(),
         })
     }
 }
@@ -110,6 +126,8 @@ pub(super) async fn publish(
     raw: RawBody,
 ) -> Result<Response, HttpError> {
     let mut shape = query.shape(&topic)?;
+    shape.encoders =
+        caller.cached::<EncoderCache>().get(caller.client(), &query.schemas()?).await?;
     let media_type = raw.media_type.as_deref().unwrap_or_default();
     let (content, has_lines) = layout(media_type, &shape, query.lines);
     // `raw` lives until the response, so that a converted body still counts against the memory for bodies.
