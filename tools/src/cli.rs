@@ -20,11 +20,13 @@ use crate::group::GroupCommand;
 use crate::log::LogCommand;
 use crate::logging;
 use crate::man;
+use crate::migrate::MigrateArgs;
 use crate::produce::ProduceArgs;
 use crate::queue::QueueCommand;
 use crate::ready::ReadyArgs;
 use crate::remote::RemoteCommand;
 use crate::republish::RepublishArgs;
+use crate::schema::SchemaCommand;
 use crate::security::SecurityCommand;
 use crate::serve::ServeArgs;
 use crate::top::TopArgs;
@@ -83,6 +85,9 @@ enum Command {
     Find(Box<FindArgs>),
     /// Publish chosen records again to another topic, as for dead letters
     Republish(Box<RepublishArgs>),
+    /// List, register, check and import the schemas of the cluster's registry
+    #[command(subcommand)]
+    Schema(Box<SchemaCommand>),
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(GroupCommand),
@@ -100,6 +105,8 @@ enum Command {
     /// Back up a running cluster, verify the backup, and restore it as a new cluster
     #[command(subcommand)]
     Backup(BackupCommand),
+    /// Copy a Kafka cluster or another Thalweg at the same offsets, to move here or to keep a standby
+    Migrate(Box<MigrateArgs>),
     /// Show, verify and attach the store of tiered topics
     #[command(subcommand)]
     Remote(RemoteCommand),
@@ -157,12 +164,14 @@ impl Cli {
             Command::Consume(args) => args.run(console),
             Command::Find(args) => args.run(console),
             Command::Republish(args) => args.run(console),
+            Command::Schema(command) => command.run(console),
             Command::Group(command) => command.run(console),
             Command::Queue(command) => command.run(console),
             Command::Work(args) => args.run(console),
             Command::Transaction(command) => command.run(console),
             Command::Cluster(command) => command.run(console),
             Command::Backup(command) => command.run(console),
+            Command::Migrate(args) => args.run(console),
             Command::Remote(command) => command.run(console),
             Command::Security(command) => command.run(console),
             Command::User(command) => command.run(console),

@@ -11,6 +11,8 @@ use clap_complete::engine::CompletionCandidate;
 use clap_complete::env::{Bash, Elvish, EnvCompleter, Fish, Powershell, Zsh};
 use thalweg_client::{Admin, Client};
 use thalweg_operations::failure::Failure;
+use thalweg_operations::schemas;
+use thalweg_schemas::Registry;
 
 use crate::console::Console;
 use crate::context::{self, Credentials, Prompt};
@@ -75,6 +77,13 @@ pub(crate) fn groups() -> Vec<CompletionCandidate> {
         groups.into_iter().map(|it| it.group).collect()
     });
     candidates(names)
+}
+
+/// The subjects of the cluster's registry.
+pub(crate) fn subjects() -> Vec<CompletionCandidate> {
+    candidates(ask(async |admin| {
+        schemas::subjects(&Registry::of_cluster(admin), "", false).await.unwrap_or_default()
+    }))
 }
 
 /// The ids of all brokers.

@@ -1,0 +1,192 @@
+//! Registers a schema together with its imports, or only checks them.
+
+use std::collections::HashMap;
+
+use serde::{Deserialize, Serialize};
+use thalweg_schemas::{
+    Document, Reference, Registry, RegistryError, SchemaFormat, Version, VersionName, escaped,
+};
+
+use crate::{Failure, FailureKind};
+
+/// A format as the value of an option or of a form's field.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum FormatName {
+    #[default]
+    Avro,
+    Protobuf,
+    /// JSON Schema
+    Json,
+}
+
+impl From<FormatName> for SchemaFormat {
+    fn from(name: FormatName) -> Self {
+        match name {
+            FormatName::Avro => Self::Avro,
+            FormatName::Protobuf => Self::Protobuf,
+            FormatName::Json => Self::Json,
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct NewSchema {
+    pub subject: String,
+    pub format: SchemaFormat,
+    pub text: String,
+    /// By their names in the text. Without a number, the version is that of an earlier schema of the list, or else the latest.
+    pub references: Vec<(String, VersionName)>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct Added {
+    pub subject: String,
+    pub version: i32,
+    pub id: u32,
+    /// False if the subject had the schema already.
+    pub created: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct Verdict {
+    pub subject: String,
+    pub compatible: bool,
+    /// The reasons against it, or the limits of the check.
+    pub messages: Vec<String>,
+}
+
+/// Parses `NAME=SUBJECT[@VERSION]`. A name, such as a URL, may contain `=`.
+pub fn reference(text: &str) -> Result<(String, VersionName), String> {
+    let expected =
+        "expected NAME=SUBJECT or NAME=SUBJECT@VERSION, such as shop.Customer=customer@2";
+    let (name, target) = text.rsplit_once('=').filter(|it| !it.0.is_empty()).ok_or(expected)?;
+    Ok((name.trim().to_owned(), target.trim().parse()?))
+}
+
+/// The versions of the earlier schemas of a list, by their subjects.
+type Earlier<'a> = HashMap<&'a str, i32>;
+
+/// Registers the schemas in their order, and tells `on_added` of each. Only a new version needs the right to register.
+pub async fn add(
+    registry: &Registry,
+    schemas: &[NewSchema],
+    mut on_added: impl FnMut(Added),
+) -> Result<(), Failure> {
+    let mut earlier = Earlier::new();
+    for schema in schemas {
+        let document = resolve(registry, schema, &earlier).await?.map_err(missing_reference)?;
+        let known = look_up(registry, &schema.subject, &document).await?;
+        let created = known.is_none();
+        let Version { subject, version, id, .. } = if let Some(known) = known {
+            known
+        } else {
+            let path = format!("/subjects/{}/versions", escaped(&schema.subject));
+            registry.send("POST", &path, &document).await.map_err(|it| about(schema, it))?
+        };
+        earlier.insert(&schema.subject, version);
+        on_added(Added { subject, version, id, created });
+    }
+    Ok(())
+}
+
+/// Says for each schema whether its subject would take it, and registers nothing.
+///
+/// A reference needs a registered version. So where an import has changed, the schemas that use it are checked with its latest
+/// version, and the verdict says so.
+pub async fn check(registry: &Registry, schemas: &[NewSchema]) -> Result<Vec<Verdict>, Failure> {
+    let (mut earlier, mut verdicts) = (Earlier::new(), Vec::<Verdict>::new());
+    for schema in schemas {
+        let is_listed = |subject: &str| verdicts.iter().any(|it| it.subject == subject);
+        let mut verdict =
+            Verdict { subject: schema.subject.clone(), compatible: true, messages: Vec::new() };
+        match resolve(registry, schema, &earlier).await? {
+            Ok(document) => {
+                if let Some(known) = look_up(registry, &schema.subject, &document).await? {
+                    earlier.insert(&schema.subject, known.version);
+                } else {
+                    (verdict.compatible, verdict.messages) =
+                        ask(registry, schema, &document).await?;
+                }
+                let changed = document.references().iter().map(|it| it.subject.as_str());
+                let changed = changed.filter(|it| is_listed(it) && !earlier.contains_key(it));
+                verdict.messages.extend(changed.map(|subject| {
+                    format!("checked with the registered version of {subject}, not with its file")
+                }));
+            }
+            Err(target) if is_listed(&target.subject) => {
+                let latest = VersionName::new(&schema.subject, None).path();
+                verdict.compatible = registry.find::<Version>(&latest).await?.is_none();
+                verdict.messages.push(format!("cannot be checked until {target} is registered"));
+            }
+            Err(target) => return Err(missing_reference(target)),
+        }
+        verdicts.push(verdict);
+    }
+    Ok(verdicts)
+}
+
+async fn ask(
+    registry: &Registry,
+    schema: &NewSchema,
+    document: &Document,
+) -> Result<(bool, Vec<String>), Failure> {
+    #[derive(Deserialize)]
+    struct Compatibility {
+        is_compatible: bool,
+        #[serde(default)]
+        messages: Vec<String>,
+    }
+    let path =
+        format!("/compatibility/subjects/{}/versions?verbose=true", escaped(&schema.subject));
+    let response: Compatibility =
+        registry.send("POST", &path, document).await.map_err(|error| about(schema, error))?;
+    Ok((response.is_compatible, response.messages))
+}
+
+/// The schema with a number for each reference, or else the first reference whose subject does not exist.
+async fn resolve<'a>(
+    registry: &Registry,
+    schema: &'a NewSchema,
+    earlier: &Earlier<'_>,
+) -> Result<Result<Document, &'a VersionName>, Failure> {
+    let mut references = Vec::new();
+    for (name, target) in &schema.references {
+        let version = match target.version.or(earlier.get(target.subject.as_str()).copied()) {
+            Some(version) => version,
+            None => match registry.find::<Version>(&target.path()).await? {
+                Some(latest) => latest.version,
+                None => return Ok(Err(target)),
+            },
+        };
+        references.push(Reference { name: name.clone(), subject: target.subject.clone(), version });
+    }
+    Ok(Ok(Document {
+        schema: schema.text.clone(),
+        schema_type: Some(schema.format),
+        references: Some(references),
+        ..Document::default()
+    }))
+}
+
+async fn look_up(
+    registry: &Registry,
+    subject: &str,
+    document: &Document,
+) -> Result<Option<Version>, Failure> {
+    let path = format!("/subjects/{}", escaped(subject));
+    Ok(RegistryError::optional(registry.send("POST", &path, document).await)?)
+}
+
+fn missing_reference(target: &VersionName) -> Failure {
+    let text =
+        format!("the schema refers to subject {target}, which has no version: register it first");
+    Failure::new(FailureKind::Invalid, text)
+}
+
+/// Names the subject, because a list has several.
+fn about(schema: &NewSchema, error: RegistryError) -> Failure {
+    Failure::from(error).map_text(|text| {
+        if text.contains(&schema.subject) { text } else { format!("{}: {text}", schema.subject) }
+    })
+}

@@ -1,0 +1,30 @@
+//! The errors of a registry as failures.
+
+use thalweg_client::ErrorCode;
+use thalweg_schemas::RegistryError;
+
+use crate::{Failure, FailureKind};
+
+const UNKNOWN_SUBJECT: u32 = 40401;
+
+impl From<RegistryError> for Failure {
+    fn from(error: RegistryError) -> Self {
+        let (status, code, message) = match error {
+            RegistryError::Cluster(error) => return (*error).into(),
+            RegistryError::Refused { status, code, message } => (status, code, message),
+            RegistryError::Unreachable(text) => return Self::new(FailureKind::Unavailable, text),
+            RegistryError::Unusable(text) => return Self::new(FailureKind::Invalid, text),
+            RegistryError::Unexpected(text) => return Self::failed(text),
+        };
+        let kind = match status {
+            401 => FailureKind::Refused(ErrorCode::AuthenticationFailed),
+            403 => FailureKind::Refused(ErrorCode::NotAuthorized),
+            404 => FailureKind::NotFound,
+            409 => FailureKind::Conflict,
+            400..500 => FailureKind::Invalid,
+            _ => FailureKind::Unavailable,
+        };
+        let hint = "\n  hint: `thalweg schema list` shows the subjects";
+        Self::new(kind, message + if code == Some(UNKNOWN_SUBJECT) { hint } else { "" })
+    }
+}

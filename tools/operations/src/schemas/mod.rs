@@ -1,0 +1,20 @@
+//! The cluster's schema registry: its subjects, their changes, and the import of another registry.
+//!
+//! The registry decides on rights and compatibility. These functions only combine its calls.
+
+mod add;
+mod change;
+mod failure;
+mod import;
+mod subjects;
+mod text;
+mod topic;
+
+pub use add::{Added, FormatName, NewSchema, Verdict, add, check, reference};
+pub use change::{Deleted, Level, Mode, Settings, delete, set, settings};
+pub use import::{Import, ImportReport};
+pub use subjects::{
+    ShownVersion, Summary, schema_key, show, subjects, subjects_of_topic, summaries, version_of,
+};
+pub use text::{Change, difference, readable};
+pub use topic::is_registry_topic;

@@ -1,0 +1,70 @@
+//! The text of a schema for people, and the difference between two texts.
+
+use std::time::Duration;
+
+use similar::TextDiff;
+use thalweg_schemas::SchemaFormat;
+
+pub use similar::ChangeTag as Change;
+
+/// After this time, the difference is correct but not the shortest.
+const DIFFERENCE_MAX: Duration = Duration::from_millis(100);
+
+/// Deeper levels get no further indent, which bounds the size of the text.
+const INDENT_LEVELS_MAX: usize = 16;
+
+/// Spreads a line of JSON over indented lines, and keeps its order and its digits. Other texts keep their lines.
+pub fn readable(format: SchemaFormat, text: &str) -> String {
+    let text = text.trim();
+    if format == SchemaFormat::Protobuf || text.contains('\n') {
+        return text.replace("\r\n", "\n").replace('\t', "    ");
+    }
+    let (mut lines, mut depth, mut previous) = (String::new(), 0_usize, ' ');
+    let (mut is_in_string, mut is_escaped) = (false, false);
+    for char in text.chars() {
+        if is_in_string {
+            is_in_string = is_escaped || char != '"';
+            is_escaped = !is_escaped && char == '\\';
+        } else if char.is_whitespace() {
+            continue;
+        } else {
+            let (opened, closes) = (matches!(previous, '{' | '['), matches!(char, '}' | ']'));
+            depth = (depth + usize::from(opened)).saturating_sub(usize::from(closes));
+            if previous == ',' || opened != closes {
+                lines.push('\n');
+                lines.push_str(&"  ".repeat(depth.min(INDENT_LEVELS_MAX)));
+            } else if previous == ':' {
+                lines.push(' ');
+            }
+            (is_in_string, previous) = (char == '"', char);
+        }
+        lines.push(char);
+    }
+    lines
+}
+
+/// All lines of both texts, without their line ends.
+pub fn difference(before: &str, after: &str) -> Vec<(Change, String)> {
+    let (before, after) = (format!("{before}\n"), format!("{after}\n"));
+    let difference =
+        TextDiff::configure().timeout(DIFFERENCE_MAX).diff_lines(before.as_str(), after.as_str());
+    let lines = difference.iter_all_changes();
+    lines.map(|line| (line.tag(), line.value().trim_end().to_owned())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_keeps_its_order_digits_and_strings() {
+        let text = readable(SchemaFormat::Avro, r#"{"b":[1.50, {}],"a":"x\", {\\"}"#);
+        assert_eq!(text, "{\n  \"b\": [\n    1.50,\n    {}\n  ],\n  \"a\": \"x\\\", {\\\\\"\n}");
+    }
+
+    #[test]
+    fn last_line_is_no_change() {
+        let lines = difference("a", "a\nb");
+        assert_eq!(lines, [(Change::Equal, "a".to_owned()), (Change::Insert, "b".to_owned())]);
+    }
+}

@@ -1,0 +1,102 @@
+//! `thalweg schema set` and `delete`.
+
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use clap_complete::ArgValueCandidates;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::schemas::{self, Level, Mode, Settings};
+use thalweg_operations::values::count;
+use thalweg_schemas::{Registry, VersionName};
+
+use crate::complete;
+use crate::confirm::agree;
+use crate::connect::Connect;
+use crate::console::Console;
+
+/// Options of `thalweg schema set`.
+#[derive(Debug, Args)]
+pub(crate) struct SetArgs {
+    /// The subject (default: the whole registry, whose settings apply to subjects without their own)
+    #[arg(value_parser = NonEmptyStringValueParser::new(), add = ArgValueCandidates::new(complete::subjects))]
+    subject: Option<String>,
+    /// The check of each new version
+    #[arg(long, value_enum, value_name = "LEVEL", ignore_case = true)]
+    compatibility: Option<Level>,
+    /// The changes that are allowed
+    #[arg(long, value_enum, ignore_case = true)]
+    mode: Option<Mode>,
+    /// Allow the mode import although there are schemas
+    #[arg(long, requires = "mode")]
+    force: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+/// Options of `thalweg schema delete`.
+#[derive(Debug, Args)]
+pub(crate) struct DeleteArgs {
+    /// The subject, and the number of a version (default: all versions)
+    #[arg(value_name = "SUBJECT[@VERSION]", value_parser = numbered, add = ArgValueCandidates::new(complete::subjects))]
+    name: VersionName,
+    /// Also remove the schemas, so that their records can no longer be decoded
+    #[arg(long)]
+    permanent: bool,
+    /// Do not ask for confirmation; needed in scripts
+    #[arg(short, long)]
+    yes: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+/// Refuses `@latest`, which would otherwise stand for the whole subject.
+fn numbered(text: &str) -> Result<VersionName, String> {
+    if text.ends_with("@latest") {
+        return Err(
+            "expected the number of the version; `thalweg schema show` prints it".to_owned()
+        );
+    }
+    text.parse()
+}
+
+impl SetArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let registry = Registry::of_cluster(self.connect.client()?.admin());
+        let (subject, changes) = (self.subject.as_deref(), (self.compatibility, self.mode));
+        let settings = schemas::set(&registry, subject, changes, self.force).await?;
+        if console.is_json() {
+            return console.json(&settings);
+        }
+        let Settings { compatibility, mode } = settings;
+        let owner = subject.map_or_else(|| "the registry".to_owned(), |it| format!("subject {it}"));
+        Ok(console.heading(&format!("{owner}: compatibility {compatibility}, mode {mode}"))?)
+    }
+}
+
+impl DeleteArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let (name, registry) = (&self.name, Registry::of_cluster(self.connect.client()?.admin()));
+        if !self.yes {
+            // Report a misspelt name before asking for confirmation.
+            schemas::show(&registry, name).await?;
+            let what = if name.version.is_some() { "version" } else { "all versions of" };
+            let effect = if self.permanent {
+                ", for good. Records that only these schemas describe can no longer be decoded."
+            } else {
+                ". Their records can still be decoded."
+            };
+            agree(
+                console,
+                &format!("This deletes {what} {name}{effect}"),
+                "subject",
+                &name.subject,
+            )?;
+        }
+        let deleted = schemas::delete(&registry, name, self.permanent).await?;
+        if console.is_json() {
+            return console.json(&deleted);
+        }
+        let versions = count(deleted.versions.len(), "version");
+        let how = if self.permanent { "permanently deleted" } else { "soft-deleted" };
+        Ok(console.heading(&format!("{how} {versions} of subject {}", name.subject))?)
+    }
+}

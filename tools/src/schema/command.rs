@@ -1,0 +1,46 @@
+//! The commands of `thalweg schema`.
+
+use clap::Subcommand;
+use thalweg_operations::failure::Failure;
+
+use super::add::AddArgs;
+use super::change::{DeleteArgs, SetArgs};
+use super::import::ImportArgs;
+use super::show::{ListArgs, ShowArgs};
+use crate::console::Console;
+use crate::runtime::runtime;
+
+/// The subcommands of `thalweg schema`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SchemaCommand {
+    /// List the subjects with their latest versions
+    List(ListArgs),
+    /// Show a version of a subject, or the schema with an id
+    Show(ShowArgs),
+    /// Register a file as the next version of a subject, and a Protobuf file's imports as its references
+    Add(AddArgs),
+    /// Check whether a subject would take a file; the exit code is 1 if not
+    Check(AddArgs),
+    /// Set or show the compatibility level and the mode of a subject, or of the whole registry
+    Set(SetArgs),
+    /// Delete a subject or one of its versions
+    Delete(DeleteArgs),
+    /// Copy another registry with its ids, versions, soft deletions and levels
+    Import(ImportArgs),
+}
+
+impl SchemaCommand {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        runtime()?.block_on(async {
+            match self {
+                Self::List(args) => args.run(console).await,
+                Self::Show(args) => args.run(console).await,
+                Self::Add(args) => args.add(console).await,
+                Self::Check(args) => args.check(console).await,
+                Self::Set(args) => args.run(console).await,
+                Self::Delete(args) => args.run(console).await,
+                Self::Import(args) => args.run(console).await,
+            }
+        })
+    }
+}
