@@ -18,6 +18,7 @@ from cluster import cluster
 from provider import log_in_at_a_provider
 from records import RECORD_TASKS
 from scene import Scene, expect, fill
+from schemas import register_a_schema_and_publish_with_it
 from tasks import FIVE_TASKS, find_the_group_that_missed_records, follow_a_queue_to_its_dead_letters
 
 Step = Callable[[Scene], None]
@@ -25,6 +26,7 @@ Step = Callable[[Scene], None]
 SHORT: list[Step] = [checks.log_in, *RECORD_TASKS, *FIVE_TASKS, checks.markup_stays_text]
 WITH_LOGIN: list[Step] = [
     *SHORT,
+    register_a_schema_and_publish_with_it,
     *administration.ACCESS,
     checks.foreign_page_reads_and_changes_nothing,
     checks.local_console_needs_its_token,
@@ -39,6 +41,7 @@ WITHOUT_LOGIN: list[Step] = [
     checks.live_tail_shows_new_records,
     checks.live_tail_continues_after_a_restart,
     checks.copy_keeps_its_partition_and_asks_about_a_schema,
+    register_a_schema_and_publish_with_it,
     checks.listed_origin_follows_a_topic,
     checks.create_and_delete_a_topic,
     *administration.TOPICS_AND_BROKERS,

@@ -19,6 +19,7 @@ mod overview;
 mod record;
 mod routes;
 mod sampler;
+mod schema;
 mod snapshot;
 mod topic;
 mod topics;

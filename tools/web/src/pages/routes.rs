@@ -1,8 +1,8 @@
 //! The table of the console's routes.
 
 use super::{
-    access, assets, broker, group, groups, jump, login, moves, overview, record, topic, topics,
-    transactions,
+    access, assets, broker, group, groups, jump, login, moves, overview, record, schema, topic,
+    topics, transactions,
 };
 use crate::route::Route;
 
@@ -13,6 +13,7 @@ pub(crate) fn routes() -> Vec<Route> {
         topics::routes(),
         topic::routes(),
         record::routes(),
+        schema::routes(),
         groups::routes(),
         group::routes(),
         moves::routes(),

@@ -9,7 +9,7 @@ use axum::response::{Html, IntoResponse, Response};
 use maud::Markup;
 use thalweg_client::Client;
 use thalweg_operations::monitor::{Metric, Series};
-use thalweg_schemas::Decoder;
+use thalweg_schemas::{Decoder, Registry};
 
 use super::sampler::Sampler;
 use super::snapshot::Snapshot;
@@ -45,6 +45,11 @@ impl Viewer {
         let mut options = self.web.options().commands.clone();
         options.security.extend_from_slice(self.caller.login_options());
         options
+    }
+
+    /// The cluster's registry, with this viewer's rights.
+    pub(crate) fn registry(&self) -> Registry {
+        Registry::of_cluster(self.client.admin())
     }
 
     pub(crate) fn series(&self, metric: &Metric) -> Series {
@@ -88,7 +93,7 @@ impl FromRequestParts<Web> for Viewer {
         Ok(Self {
             web: web.clone(),
             client: caller.client().clone(),
-            decoder: web.decoder().clone(),
+            decoder: web.decoder(&caller),
             snapshot: sampler.snapshot(),
             may_change: web.allows_changes(),
             is_refresh: parts.headers.contains_key("thalweg-refresh"),

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use maud::{Markup, html};
 use thalweg_operations::binary::{self, Integer, hex};
 use thalweg_operations::values;
-use thalweg_schemas::{Annotations, Decoded, SchemaId, may_be_coincidence, schema_id};
+use thalweg_schemas::{Annotations, Decoded, SchemaKey, may_be_coincidence, schema_id};
 
 use super::json;
 use crate::pages::ui::{self, Tone};
@@ -51,9 +51,14 @@ impl<'a> Content<'a> {
     }
 
     /// The schema that the registry was asked for, or that the bytes clearly name.
-    fn schema(self) -> Option<SchemaId> {
+    fn schema(self) -> Option<SchemaKey> {
         let named = self.bytes.filter(|bytes| !may_be_coincidence(bytes)).and_then(schema_id);
-        self.decoded.map(|it| it.schema).or(named)
+        self.decoded.map(|it| it.schema).or(named.map(SchemaKey::Id))
+    }
+
+    /// The schema, if the registry has it.
+    pub(super) fn known_schema(self) -> Option<SchemaKey> {
+        self.decoded.filter(|it| it.format.is_some()).map(|it| it.schema)
     }
 
     fn annotations(self) -> Option<&'a Annotations> {
@@ -127,8 +132,8 @@ impl<'a> Content<'a> {
             (Some(Ok(_)), _) => self.annotations().map(decoding_notice).unwrap_or_default(),
             (None, Some(schema)) => {
                 let hint = format!(
-                    "These bytes seem to be written with schema {schema}. To see them as JSON, \
-                     start the console with `--schema-registry URL`."
+                    "These bytes seem to be written with schema {schema}. If another registry has \
+                     that schema, start the console with `--schema-registry URL`."
                 );
                 ui::notice(Tone::Plain, &ui::prose(&hint))
             }

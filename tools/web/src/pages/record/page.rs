@@ -103,13 +103,19 @@ async fn body(
     isolation: Isolation,
     groups: &GroupOffsets,
 ) -> Markup {
-    let decoder = viewer.decoder.for_topic(record.topic.as_str());
-    let decoded = decoder.record(record.key.as_deref(), record.value.as_deref()).await;
+    let decoded = read::Encoding::Text.decode(&viewer.decoder, record).await;
     let key = Content::new(record.key.as_deref(), decoded.key.as_ref());
     let value = Content::new(record.value.as_deref(), decoded.value.as_ref());
     let part = |title: &str, id: &str, content: Content<'_>| {
         let shown = html! { div.content.stack id=(id) { (content.full()) } };
-        ui::section(title, &html! { span.dim { (content.description()) } }, &shown)
+        let aside = html! {
+            @if let Some(schema) = content.known_schema().filter(|_| viewer.decoder.uses_cluster()) {
+                a id={ (id) "-schema" } href=(links::schema(schema, record.topic.as_str())) { (content.description()) }
+            } @else {
+                span.dim { (content.description()) }
+            }
+        };
+        ui::section(title, &aside, &shown)
     };
     let is_committed = isolation == Isolation::ReadCommitted;
     let command = CommandLine::new("consume", record.topic.as_str())

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use thalweg_client::ConsumedRecord;
-use thalweg_operations::publish::Draft;
+use thalweg_operations::publish::{Draft, SchemaOptions};
 use thalweg_operations::read::Encoding;
 
 use crate::error::HttpError;
@@ -32,6 +32,10 @@ pub(super) struct Fields {
     key_encoding: Option<Encoding>,
     /// Of the values of headers.
     headers_encoding: Option<Encoding>,
+    /// `SUBJECT` or `SUBJECT@VERSION`; empty for a part that is published as it is.
+    pub(super) key_schema: String,
+    pub(super) value_schema: String,
+    pub(super) message: String,
     /// The user's answer to the warning that the topic's records have a schema.
     pub(super) without_schema: bool,
     /// The key and the partition of the record that is copied. The partition is empty if the form holds no copy.
@@ -88,8 +92,23 @@ impl Fields {
             encoding,
             key_encoding: Some(key_encoding),
             headers_encoding: Some(headers_encoding),
-            without_schema: false,
+            ..Self::default()
         }
+    }
+
+    /// An empty form that encodes with those of the topic's subjects that exist.
+    pub(super) fn with_subjects(subjects: &[String]) -> Self {
+        let subject =
+            |end| subjects.iter().find(|it| it.ends_with(end)).cloned().unwrap_or_default();
+        Self { key_schema: subject("-key"), value_schema: subject("-value"), ..Self::default() }
+    }
+
+    pub(super) fn schemas(&self) -> Result<SchemaOptions, HttpError> {
+        Ok(SchemaOptions {
+            key: form::optional("the key's schema", &self.key_schema, str::parse)?,
+            value: form::optional("the value's schema", &self.value_schema, str::parse)?,
+            message: Some(self.message.trim().to_owned()).filter(|it| !it.is_empty()),
+        })
     }
 
     pub(super) fn key_encoding(&self) -> Encoding {
@@ -126,8 +145,11 @@ impl Fields {
     }
 
     pub(super) fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
-        let command =
-            CommandLine::new("produce", topic).option("--partition", self.partition.trim());
+        let command = CommandLine::new("produce", topic)
+            .option("--partition", self.partition.trim())
+            .option("--key-schema", self.key_schema.trim())
+            .option("--value-schema", self.value_schema.trim())
+            .option("--message", self.message.trim());
         let is_plain = [self.key_encoding(), self.encoding, self.headers_encoding()]
             == [Encoding::Text; 3]
             && self.header_pairs().all(|(name, value)| value.is_some() && name == name.trim());

@@ -1,14 +1,18 @@
 //! The page `/topics/T`, which shows one of its tabs.
 
 use axum::response::Response;
-use maud::html;
+use maud::{Markup, html};
 use serde::Deserialize;
+use thalweg_operations::schemas;
 
 use super::frame::{Tab, frame};
 use super::search::Search;
-use super::{create, listing, partitions, publish, readers, republish, search, settings, tail};
+use super::{
+    create, listing, mirror, partitions, publish, readers, republish, search, settings, tail,
+};
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
+use crate::pages::ui::{self, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
 
@@ -52,18 +56,39 @@ async fn page(
 ) -> Result<Response, HttpError> {
     let Parameters { tab, page, q, by, from, until, partition, columns, cursor } = query;
     if viewer.is_refresh && matches!(tab, Tab::Records | Tab::Settings) {
-        // Only the head of these tabs is live.
-        return Ok(frame(&viewer, &name, tab, &html! {}));
+        // Only the head of these tabs and the state of a mirror are live.
+        let mut mirror = html! {};
+        if let Ok(topic) = viewer.client.admin().describe_topic_metadata(&name).await {
+            mirror = mirror::notice(&viewer, &topic).await;
+        }
+        return Ok(frame(&viewer, &name, tab, &mirror));
     }
     let topic = viewer.client.admin().describe_topic(&name).await?;
     let body = match tab {
         Tab::Records => {
             let search = Search { q, by, from, until, partition, columns, ..Search::default() };
-            listing::tab(&viewer, &topic, &search, &cursor).await
+            let records = listing::tab(&viewer, &topic, &search, &cursor).await;
+            html! { (subjects(&viewer, &name).await) (records) }
         }
         Tab::Partitions => partitions::tab(&viewer, &topic, page).await,
         Tab::Groups => readers::tab(&viewer, &name, page),
         Tab::Settings => settings::tab(&viewer, &topic).await,
     };
-    Ok(frame(&viewer, &name, tab, &body))
+    let mirror = mirror::notice(&viewer, &topic).await;
+    Ok(frame(&viewer, &name, tab, &html! { (mirror) (body) }))
+}
+
+async fn subjects(viewer: &Viewer, topic: &str) -> Markup {
+    let subjects = schemas::subjects_of_topic(&viewer.registry(), topic).await;
+    html! {
+        @if !subjects.is_empty() {
+            p #topic-schemas .dim {
+                "Schemas: "
+                @for (index, subject) in subjects.iter().enumerate() {
+                    @if index > 0 { ", " }
+                    a href=(links::subject(subject)) { (ui::name(subject)) }
+                }
+            }
+        }
+    }
 }

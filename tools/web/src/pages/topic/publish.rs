@@ -5,8 +5,9 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{Delivered, Isolation};
-use thalweg_operations::publish::{Publisher, missing_schema};
+use thalweg_operations::publish::{EncoderCache, Publisher, missing_schema};
 use thalweg_operations::read::{self, Encoding, Place};
+use thalweg_operations::schemas::subjects_of_topic;
 
 use super::draft::Fields;
 use crate::caller::Caller;
@@ -40,9 +41,10 @@ async fn edit(
     Path(topic): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
+    let subjects = subjects_of_topic(&viewer.registry(), &topic).await;
     let Some(Place { partition, offset }) = form::optional("copy", &query.copy, str::parse)? else {
         viewer.client.admin().describe_topic(&topic).await?;
-        return Ok(page(&viewer, &topic, &Fields::default(), &html! {}));
+        return Ok(page(&viewer, &topic, &Fields::with_subjects(&subjects), &subjects, &html! {}));
     };
     let isolation = Isolation::ReadUncommitted;
     let record = read::record(&viewer.client, &topic, partition, offset, isolation).await?;
@@ -54,7 +56,7 @@ async fn edit(
             }))
         }
     };
-    Ok(page(&viewer, &topic, &fields, &notice))
+    Ok(page(&viewer, &topic, &fields, &subjects, &notice))
 }
 
 async fn command(
@@ -85,7 +87,8 @@ async fn publish(
                     }
                 }
             };
-            form::with_status(page(&viewer, &topic, &fields, &notice), Some(&error))
+            let subjects = subjects_of_topic(&viewer.registry(), &topic).await;
+            form::with_status(page(&viewer, &topic, &fields, &subjects, &notice), Some(&error))
         }
     }
 }
@@ -96,7 +99,9 @@ async fn send(
     topic: &str,
     fields: &Fields,
 ) -> Result<Delivered, HttpError> {
-    let (partition, draft) = (form::partition(&fields.partition)?, fields.draft()?);
+    let (partition, mut draft) = (form::partition(&fields.partition)?, fields.draft()?);
+    let encoders = caller.cached::<EncoderCache>().get(caller.client(), &fields.schemas()?).await?;
+    encoders.apply(&mut draft).map_err(HttpError::invalid)?;
     if !fields.without_schema
         && let Some(warning) =
             missing_schema(caller.client(), &viewer.web.read_request(topic), &draft).await
@@ -120,7 +125,39 @@ fn encoding_field(label: &str, name: &str, encoding: Encoding) -> Markup {
     }
 }
 
-fn page(viewer: &Viewer, topic: &str, fields: &Fields, notice: &Markup) -> Response {
+/// Any subject may be typed; those of the topic are offered.
+fn schema_fields(fields: &Fields, subjects: &[String]) -> Markup {
+    let is_used =
+        !(subjects.is_empty() && fields.key_schema.is_empty() && fields.value_schema.is_empty());
+    html! {
+        details #publish-schemas .panel open[is_used] {
+            summary { "Encode JSON with a schema" }
+            div.fields {
+                label.field {
+                    span { "The key's subject" }
+                    input #publish-key-schema name="key_schema" value=(fields.key_schema) list="subjects" placeholder="none";
+                }
+                label.field {
+                    span { "The value's subject" }
+                    input #publish-value-schema name="value_schema" value=(fields.value_schema) list="subjects" placeholder="none";
+                }
+                label.field {
+                    span { "Message type" }
+                    input name="message" value=(fields.message) placeholder="the first" autocomplete="off";
+                }
+            }
+            datalist #subjects { @for subject in subjects { option value=(subject) {} } }
+        }
+    }
+}
+
+fn page(
+    viewer: &Viewer,
+    topic: &str,
+    fields: &Fields,
+    subjects: &[String],
+    notice: &Markup,
+) -> Response {
     let href = links::topic(topic);
     let body = html! {
         form #publish-form .form method="post" action={ (href) "/publish" } data-command={ (href) "/publish/command" } {
@@ -141,6 +178,7 @@ fn page(viewer: &Viewer, topic: &str, fields: &Fields, notice: &Markup) -> Respo
                 input type="checkbox" name="tombstone" checked[fields.tombstone];
                 "No value: a tombstone, which deletes the key from a compacted topic"
             }
+            (schema_fields(fields, subjects))
             label.field {
                 span { "Headers" }
                 textarea.mono name="headers" rows="2" spellcheck="false" placeholder="NAME=VALUE on each line" {

@@ -17,6 +17,7 @@ pub(crate) enum Icon {
     Plus,
     Pulse,
     Question,
+    Schemas,
     Search,
     Send,
     Theme,
@@ -45,6 +46,9 @@ impl Icon {
             Self::Plus => "M8 3v10M3 8h10",
             Self::Pulse => "M1.5 8.5h3l2-5.5 3 10 2-4.5h3",
             Self::Question => "M5.3 5.7a2.7 2.7 0 1 1 4.1 2.3C8.5 8.6 8 9 8 10M8 12.9v.1",
+            Self::Schemas => {
+                "M6 2.5c-3.5 0-.5 5.5-4 5.5 3.5 0 .5 5.5 4 5.5M10 2.5c3.5 0 .5 5.5 4 5.5-3.5 0-.5 5.5-4 5.5"
+            }
             Self::Search => "M11.5 7a4.5 4.5 0 1 0-9 0 4.5 4.5 0 0 0 9 0M10.3 10.3 14 14",
             Self::Send => "M14 2 2 6.5l5 2.5 2.5 5ZM14 2 7 9",
             Self::Theme => {

@@ -16,15 +16,17 @@ pub(crate) enum Section {
     Moves,
     Transactions,
     Users,
+    Schemas,
 }
 
-const SECTIONS: [(Section, &str, &str, Icon); 6] = [
+const SECTIONS: [(Section, &str, &str, Icon); 7] = [
     (Section::Overview, "Overview", "/", Icon::Pulse),
     (Section::Topics, "Topics", "/topics", Icon::Topics),
     (Section::Groups, "Groups", "/groups", Icon::Groups),
     (Section::Moves, "Moves", "/moves", Icon::Moves),
     (Section::Transactions, "Transactions", "/transactions", Icon::Transactions),
     (Section::Users, "Users", "/users", Icon::User),
+    (Section::Schemas, "Schemas", "/schemas", Icon::Schemas),
 ];
 
 /// The parts of the sidebar that depend on the viewer.

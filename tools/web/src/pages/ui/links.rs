@@ -1,5 +1,7 @@
 //! The addresses of pages.
 
+use thalweg_schemas::SchemaKey;
+
 use crate::link;
 
 pub(crate) fn topic(name: &str) -> String {
@@ -8,6 +10,19 @@ pub(crate) fn topic(name: &str) -> String {
 
 pub(crate) fn record(topic_name: &str, partition: i32, offset: i64) -> String {
     format!("{}/{partition}/{offset}", topic(topic_name))
+}
+
+pub(crate) fn subject(name: &str) -> String {
+    format!("/schemas/{}", link::segment(name))
+}
+
+pub(crate) fn version(subject_name: &str, version: i32) -> String {
+    format!("{}?version={version}", subject(subject_name))
+}
+
+/// Leads to a version with the schema that a record of this topic names.
+pub(crate) fn schema(schema: SchemaKey, topic: &str) -> String {
+    with_query("/schemas", &[("id", &schema.to_string()), ("topic", topic)])
 }
 
 pub(crate) fn group(name: &str) -> String {

@@ -1,0 +1,100 @@
+//! The page `/schemas`, and the way from a record's schema to its version.
+
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_operations::schemas::{self, Summary};
+use thalweg_operations::values::count;
+
+use super::{register, subject};
+use crate::error::HttpError;
+use crate::extract::Query;
+use crate::pages::command_line::CommandLine;
+use crate::pages::form;
+use crate::pages::ui::{self, Icon, Listing, Page, Paging, Section, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(in crate::pages) fn routes() -> Vec<Route> {
+    let own = vec![Route::get("/schemas", page)];
+    [own, subject::routes(), register::routes()].into_iter().flatten().collect()
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Parameters {
+    q: String,
+    page: Option<usize>,
+    /// The id or guid that a record of `topic` names.
+    id: String,
+    topic: Option<String>,
+}
+
+async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
+    let registry = viewer.registry();
+    if let Some(schema) = form::optional("id", &query.id, schemas::schema_key)? {
+        let name = schemas::version_of(&registry, schema, query.topic.as_deref()).await?;
+        let href = links::version(&name.subject, name.version.unwrap_or(1));
+        return Ok(Redirect::to(&href).into_response());
+    }
+    let page = Page::new(Section::Schemas, "Schemas");
+    let mut subjects = match schemas::subjects(&registry, "", false).await {
+        Ok(subjects) => subjects,
+        // A cluster without a registry of its own is no mistake of the viewer.
+        Err(failure) => {
+            let reason = ui::notice(Tone::Unknown, &ui::prose(&failure.into_text()));
+            return Ok(viewer.page(page, &html! { div #list .stack data-live { (reason) } }));
+        }
+    };
+    let listing = Listing { path: "/schemas", filter: &query.q, sort: "", others: &[] };
+    let matches = listing.matcher();
+    subjects.retain(|name| matches(name));
+    let paging = Paging::new(query.page, subjects.len());
+    let summaries = schemas::summaries(&registry, paging.slice(&subjects)).await?;
+    let body = html! {
+        (listing.form("Filter subjects", &html! {}))
+        div #list .stack data-live {
+            @if !summaries.is_empty() {
+                (table(&summaries))
+                (listing.pages(paging))
+            } @else if query.q.is_empty() {
+                (no_subjects(&viewer))
+            } @else {
+                (ui::empty("No subject has such a name", &html! {}))
+            }
+        }
+    };
+    let actions = html! {
+        @if viewer.may_change {
+            a #new-schema .button.primary href="/new-schema" data-key="n" data-key-help="Register a schema" {
+                (ui::icon(Icon::Plus)) "New schema"
+            }
+        }
+    };
+    let summary = html! { span.dim { (count(subjects.len(), "subject")) } };
+    Ok(viewer.page(page.summary(summary).actions(actions), &body))
+}
+
+fn no_subjects(viewer: &Viewer) -> Markup {
+    let hint = html! {
+        p { "A subject appears when a serializer registers its schema, or with this command:" }
+        (CommandLine::new("schema add", "orders-value").argument("order.avsc").markup(viewer))
+    };
+    ui::empty("There are no schemas yet", &hint)
+}
+
+fn table(summaries: &[Summary]) -> Markup {
+    html! {
+        div.scroll { table #subjects {
+            thead { tr { th.grow { "Subject" } th { "Format" } th.num { "Version" } th.num.wide { "Id" } } }
+            tbody { @for it in summaries {
+                tr {
+                    td.grow { a href=(links::subject(&it.subject)) { (ui::name(&it.subject)) } }
+                    td.dim { (it.format) }
+                    td.num { (it.version) }
+                    td.num.wide { (it.id) }
+                }
+            } }
+        } }
+    }
+}

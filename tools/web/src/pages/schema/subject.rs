@@ -1,0 +1,148 @@
+//! The page `/schemas/S`: one version of a subject, and its difference from the version before.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_operations::schemas::{self, Change, ShownVersion};
+use thalweg_schemas::{Reference, Version, VersionName};
+
+use crate::error::HttpError;
+use crate::extract::{Path, Query};
+use crate::pages::command_line::CommandLine;
+use crate::pages::ui::{self, Icon, Page, Section, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+/// The number of unchanged lines on each side of a change.
+const CONTEXT_LINES: usize = 3;
+
+/// The number of versions that are linked on each side of the shown version.
+const NEIGHBOURS_MAX: usize = 15;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::get("/schemas/{subject}", page)]
+}
+
+#[derive(Deserialize)]
+struct Parameters {
+    version: Option<i32>,
+}
+
+async fn page(
+    viewer: Viewer,
+    Path(subject): Path<String>,
+    Query(query): Query<Parameters>,
+) -> Result<Response, HttpError> {
+    let (registry, name) = (viewer.registry(), VersionName::new(&subject, query.version));
+    let shown = schemas::show(&registry, &name).await?;
+    if viewer.is_refresh {
+        // Only the head is live.
+        return Ok(viewer.page(head(&viewer, &shown), &html! {}));
+    }
+    let text = schemas::readable(shown.format, &shown.schema);
+    let earlier: Option<Version> = match shown.versions.iter().rfind(|it| **it < shown.version) {
+        Some(number) => registry.find(&VersionName::new(&subject, *number).path()).await?,
+        None => None,
+    };
+    let lines = html! {
+        pre #schema .code { code {
+            @for (index, line) in text.lines().enumerate() { @if index > 0 { "\n" } (ui::name(line)) }
+        } }
+    };
+    let about = html! { span.dim { (shown.format) ", id " (shown.id) } };
+    let body = html! {
+        (versions(&shown))
+        @if shown.deleted_versions.contains(&shown.version) {
+            (ui::notice(Tone::Warn, &html! { "This version is soft-deleted. Its records can still be decoded." }))
+        }
+        @if let Some(earlier) = &earlier {
+            @let before = schemas::readable(earlier.document.format(), &earlier.document.schema);
+            (ui::section(&format!("Changes from version {}", earlier.version), &html! {}, &difference(&before, &text)))
+        }
+        (ui::section(&format!("Version {}", shown.version), &about, &lines))
+        @if !shown.references.is_empty() { (ui::section("References", &html! {}, &references(&shown.references))) }
+        (CommandLine::new("schema show", &name.to_string()).markup(&viewer))
+    };
+    Ok(viewer.page(head(&viewer, &shown), &body))
+}
+
+fn head(viewer: &Viewer, shown: &ShownVersion) -> Page {
+    let ShownVersion { subject, settings, .. } = shown;
+    let topic = subject.strip_suffix("-value").or_else(|| subject.strip_suffix("-key"));
+    let summary = html! {
+        span.dim {
+            "compatibility " (settings.compatibility) " · mode " (settings.mode)
+            @if let Some(topic) = topic.filter(|it| viewer.snapshot.figures.topic(it).is_some()) {
+                " · topic " a #subject-topic href=(links::topic(topic)) { (ui::name(topic)) }
+            }
+        }
+    };
+    let actions = html! {
+        @if viewer.may_change {
+            a #new-version .button href=(links::with_query("/new-schema", &[("subject", subject)]))
+                data-key="n" data-key-help="Register a new version" { (ui::icon(Icon::Plus)) "New version" }
+        }
+    };
+    Page::new(Section::Schemas, subject)
+        .crumb("Schemas", "/schemas")
+        .summary(summary)
+        .actions(actions)
+}
+
+fn versions(shown: &ShownVersion) -> Markup {
+    let position = shown.versions.partition_point(|it| *it < shown.version);
+    let near = shown.versions.iter().enumerate().filter(|(index, _)| {
+        index.abs_diff(position) <= NEIGHBOURS_MAX
+            || *index == 0
+            || index + 1 == shown.versions.len()
+    });
+    html! {
+        nav #versions aria-label="Versions" {
+            @for (_, version) in near {
+                @let is_shown = *version == shown.version;
+                a.button.primary[is_shown] href=(links::version(&shown.subject, *version))
+                    aria-current=[is_shown.then_some("page")] { "v" (version) }
+            }
+        }
+    }
+}
+
+fn references(references: &[Reference]) -> Markup {
+    html! {
+        div.scroll { table #references { tbody { @for it in references {
+            tr {
+                td.mono { (ui::name(&it.name)) }
+                td.grow { a href=(links::version(&it.subject, it.version)) { (ui::name(&it.target().to_string())) } }
+            }
+        } } } }
+    }
+}
+
+fn difference(before: &str, after: &str) -> Markup {
+    let lines = schemas::difference(before, after);
+    let is_near_change = |index: usize| {
+        let near = index.saturating_sub(CONTEXT_LINES)..lines.len().min(index + CONTEXT_LINES + 1);
+        lines[near].iter().any(|(change, _)| *change != Change::Equal)
+    };
+    html! {
+        @if before == after {
+            p #difference .dim { "The text is the same. The references, metadata or rules differ." }
+        } @else {
+            pre #difference .code.difference { code {
+                @for (index, (change, line)) in lines.iter().enumerate() {
+                    @match change {
+                        Change::Insert => { ins { "+ " (ui::name(line)) } }
+                        Change::Delete => { del { "- " (ui::name(line)) } }
+                        Change::Equal => {
+                            @if is_near_change(index) {
+                                span { "  " (ui::name(line)) }
+                            } @else if index == 0 || is_near_change(index - 1) {
+                                span.dim { "  …" }
+                            }
+                        }
+                    }
+                }
+            } }
+        }
+    }
+}
