@@ -8,6 +8,7 @@ use thalweg_client::{ClusterId, TopicName};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{count, size};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::copy::{Run, Source};
 use super::decided::await_markers;
@@ -17,6 +18,7 @@ use super::journal::Journal;
 use super::location::Location;
 use super::manifest::{Manifest, Partition, Topic};
 use super::progress::Progress;
+use super::schemas::FORBIDDEN_WARNING;
 use super::summary::{Summary, first_names};
 use crate::complete;
 use crate::connect::Connect;
@@ -36,7 +38,7 @@ const WITHOUT_REMOTE_WARNING: &str = "warning: the older records of tiered topic
 )]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct CreateArgs {
-    /// Back up only this topic; repeat the option for several (default: all topics)
+    /// Back up only this topic and the cluster's schemas; repeat the option for several (default: all topics)
     #[arg(long = "topic", value_name = "NAME", add = ArgValueCandidates::new(complete::topics))]
     topics: Vec<TopicName>,
     /// Leave out users, ACLs and quotas, which only `admin` and the super users may copy
@@ -71,7 +73,8 @@ impl CreateArgs {
         // Until its marker is written, a commit is missing from the offsets of its group.
         let mut unfinished_commits =
             runtime.block_on(await_markers(&admin, self.connect.timeout))?;
-        let inventory = runtime.block_on(Inventory::take(&admin, &self.topics))?;
+        let mut inventory = runtime.block_on(Inventory::take(&admin, &self.topics))?;
+        runtime.block_on(inventory.add_schemas(&admin))?;
         if let Some(former) = former.filter(|_| !self.prune) {
             let hidden_groups =
                 runtime.block_on(inventory.hidden_groups(&admin, &former.groups))?;
@@ -100,7 +103,7 @@ impl CreateArgs {
             prunes: self.prune,
             skips_damaged: self.skip_damaged,
         };
-        let partitions = progress.each(&sources, |source| run.copy(source));
+        let partitions = self.copy_all(&run, &mut inventory, former);
         let partitions = partitions.map_err(|cause| unfinished(cause, journal.abandon()))?;
         let mut partitions = partitions.into_iter();
         let topics = inventory.topics.into_iter().map(|(topic, described)| Topic {
@@ -124,6 +127,27 @@ impl CreateArgs {
             console.note(WITHOUT_REMOTE_WARNING);
         }
         summary.print(&format!("copied {} to {folder}", size(progress.bytes())), console)
+    }
+
+    /// Copies `_schemas` after all other topics. Returns the partitions in the order of the inventory.
+    fn copy_all(
+        &self,
+        run: &Run<'_>,
+        inventory: &mut Inventory,
+        former: Option<&Manifest>,
+    ) -> Result<Vec<Partition>, Failure> {
+        let copy = |inventory: &Inventory, of_schemas: bool| {
+            let mut sources = sources(inventory, former, self.without_remote);
+            sources.retain(|it| (it.topic.name.as_str() == SCHEMAS_TOPIC) == of_schemas);
+            run.progress.each(&sources, |source| run.copy(source))
+        };
+        let mut partitions = copy(inventory, false)?;
+        // The first schema may have been registered meanwhile.
+        if !run.runtime.block_on(inventory.add_schemas(&run.admin))? {
+            run.progress.note(FORBIDDEN_WARNING);
+        }
+        partitions.extend(copy(inventory, true)?);
+        Ok(partitions)
     }
 }
 

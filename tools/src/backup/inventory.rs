@@ -12,8 +12,10 @@ use thalweg_client::{
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::QueueSettings;
 use thalweg_operations::values::printable;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::manifest::{Group, GroupOffset, Queue, Topic};
+use super::schemas::RegistryTopic;
 
 /// The number of groups that are described at a time, which limits the size of responses.
 const GROUPS_AT_ONCE: usize = 100;
@@ -52,6 +54,21 @@ impl Inventory {
         }
         let tiered_bytes = tiered_bytes(admin, &topics).await;
         Ok(Self { topics, tiered_bytes, groups, settings: describe_settings(admin).await? })
+    }
+
+    /// Puts `_schemas` last, and adds it if the cluster's registry uses it. Returns false if this user may not copy it.
+    pub(super) async fn add_schemas(&mut self, admin: &Admin) -> Result<bool, Failure> {
+        self.topics.sort_by_key(|(_, described)| described.name == SCHEMAS_TOPIC);
+        if self.topics.last().is_none_or(|(_, described)| described.name != SCHEMAS_TOPIC) {
+            match RegistryTopic::find(admin).await? {
+                RegistryTopic::Readable(described) => {
+                    self.topics.push((topic(&described)?, *described));
+                }
+                RegistryTopic::Forbidden => return Ok(false),
+                RegistryTopic::Unused => {}
+            }
+        }
+        Ok(true)
     }
 
     /// The dead-letter topics of the queues that this run does not copy.
@@ -227,7 +244,8 @@ fn offsets(described: DescribedGroup, topics: &BTreeMap<TopicId, &TopicName>) ->
             topic: TopicName::clone(name),
             partition: it.partition.get(),
             offset: it.committed.get(),
-            leader_epoch: it.leader_epoch.get(),
+            // A restored offset no longer follows the source of a mirror.
+            leader_epoch: it.leader_epoch.get().max(-1),
             metadata: it.metadata,
             commit_time: it.commit_time.get(),
         }));

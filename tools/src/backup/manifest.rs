@@ -5,16 +5,18 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use thalweg_broker::config::{TopicConfig, TopicOverrides};
+use thalweg_broker::config::{SCHEMA_REGISTRY, TopicConfig, TopicOverrides};
 use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
+use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
 
 /// The format that every release reads.
 const FIRST_FORMAT: u32 = 1;
 
-/// The format with queues or tiered topics. Earlier releases refuse it, since they would restore a queue as a consumer group,
-/// and the local part of a tiered topic as the whole topic.
+/// The format with queues, tiered topics, mirrors or the registry's topic. Earlier releases refuse it, since they would restore a
+/// queue as a consumer group, the local part of a tiered topic as the whole topic, and `_schemas` without its protection. They
+/// would also ignore seals.
 const SECOND_FORMAT: u32 = 2;
 
 /// Ends the message about a manifest that is damaged or lost.
@@ -200,7 +202,11 @@ impl Manifest {
     }
 
     fn format(&self) -> u32 {
-        let is_newer = self.queues().next().is_some() || self.topics.iter().any(Topic::is_tiered);
+        let is_newer = self.queues().next().is_some()
+            || self
+                .topics
+                .iter()
+                .any(|it| it.is_tiered() || it.is_of_registry() || it.began_as_mirror());
         if is_newer { SECOND_FORMAT } else { FIRST_FORMAT }
     }
 
@@ -238,6 +244,16 @@ impl Topic {
 
     pub(super) fn is_tiered(&self) -> bool {
         self.config().remote_storage_enable
+    }
+
+    fn began_as_mirror(&self) -> bool {
+        self.settings.contains_key(MIRROR_FIRST_EPOCH)
+    }
+
+    fn is_of_registry(&self) -> bool {
+        self.settings
+            .get(SCHEMA_REGISTRY)
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     }
 
     /// Whether the backup has only the records that were on the disks.

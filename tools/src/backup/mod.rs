@@ -23,6 +23,7 @@ mod medium;
 mod merge;
 mod progress;
 mod restore;
+mod schemas;
 mod segment;
 mod summary;
 mod verify;

@@ -41,9 +41,20 @@ impl AttachArgs {
                 return show(&Attachment { dry_run, ..plan }, console);
             }
             console.note(&format!("After this change:\n  {}", plan.effects().join("\n  ")));
+            warn(&plan, console);
             ask(console, "Attach the store?")?;
         }
-        show(&remote::attach(&admin, options).await?, console)
+        let attachment = remote::attach(&admin, options).await?;
+        if dry_run || yes {
+            warn(&attachment, console);
+        }
+        show(&attachment, console)
+    }
+}
+
+fn warn(attachment: &Attachment, console: &Console) {
+    for warning in &attachment.warnings {
+        console.note(&format!("warning: {warning}"));
     }
 }
 

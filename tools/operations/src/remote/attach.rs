@@ -3,12 +3,16 @@
 use std::time::Duration;
 
 use serde::Serialize;
-use thalweg_client::{Admin, AttachRemote};
+use thalweg_client::{Admin, AttachRemote, ErrorCode};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::status::StoreCatalog;
 use super::tiers::offsets_of;
 use crate::clock::wall_clock;
 use crate::{Failure, values};
+
+const SCHEMAS_WARNING: &str = "this cluster has no topic _schemas, and the store has no schemas. If the records of these \
+    topics have schemas, first restore or import them: an empty registry gives their ids to other schemas";
 
 #[derive(Clone, Copy, Debug)]
 pub struct AttachOptions {
@@ -38,6 +42,7 @@ pub struct Attachment {
     /// The topics of the catalog that this cluster has deleted.
     pub skipped_topics: Vec<String>,
     pub replaced: Vec<ReplacedRecords>,
+    pub warnings: Vec<String>,
 }
 
 /// Offsets at which records of this cluster may be lost.
@@ -54,6 +59,10 @@ pub async fn attach(admin: &Admin, options: AttachOptions) -> Result<Attachment,
     let how = AttachRemote::new().take_over(take_over).ignore_catalog(ignore_catalog);
     let effect =
         if dry_run { admin.validate_attach(how).await? } else { admin.attach_remote(how).await? };
+    let lacks_schemas = !effect.created_topics.is_empty() && {
+        let described = admin.describe_topic_metadata(SCHEMAS_TOPIC).await;
+        described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopic))
+    };
     let replaced = effect.replaced.into_iter().map(|it| ReplacedRecords {
         topic: it.topic,
         partition: it.partition.get(),
@@ -70,6 +79,7 @@ pub async fn attach(admin: &Admin, options: AttachOptions) -> Result<Attachment,
         created_topics: effect.created_topics,
         skipped_topics: effect.skipped_topics,
         replaced: replaced.collect(),
+        warnings: lacks_schemas.then(|| SCHEMAS_WARNING.to_owned()).into_iter().collect(),
     })
 }
 

@@ -8,7 +8,11 @@ use thalweg_client::{Admin, DescribedTopic, PartitionTiers, RemoteStatus, Timest
 
 use super::tiers::{is_on, is_tiered};
 use crate::clock::wall_clock;
+use crate::schemas::is_registry_topic;
 use crate::{Failure, values};
+
+const SCHEMAS_NOTE: &str = "the store has no schemas, so topic _schemas needs a backup: \
+    `thalweg backup create FOLDER --topic _schemas`";
 
 /// The store of tiered topics.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -23,7 +27,7 @@ pub struct StoreStatus {
     pub topics: Vec<TieredTopic>,
     /// Everything that needs attention, each with its remedy.
     pub problems: Vec<String>,
-    /// Harmless reasons why records wait or objects stay.
+    /// Harmless reasons why records wait or objects stay, and reminders.
     pub notes: Vec<String>,
 }
 
@@ -69,8 +73,13 @@ pub struct TieredTopic {
 pub async fn status(admin: &Admin) -> Result<StoreStatus, Failure> {
     let remote = admin.remote_status().await?;
     let mut topics = admin.describe_topics().await?;
+    let has_schemas = topics.iter().any(is_registry_topic);
     topics.retain(is_tiered);
-    Ok(StoreStatus::of(&remote, &topics, wall_clock()))
+    let mut status = StoreStatus::of(&remote, &topics, wall_clock());
+    if has_schemas && !topics.is_empty() {
+        status.notes.push(SCHEMAS_NOTE.to_owned());
+    }
+    Ok(status)
 }
 
 impl StoreCatalog {

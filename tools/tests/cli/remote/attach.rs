@@ -18,7 +18,8 @@ fn second_cluster_takes_over_only_when_told() {
     run(&second, "topic delete history --yes").good();
 
     let catalogs = children(&site.path("store/catalog"));
-    run(&second, "remote attach --take-over").failed(2, &["Topic history is created", "--yes"]);
+    run(&second, "remote attach --take-over")
+        .failed(2, &["Topic history is created", "has no topic _schemas", "--yes"]);
     let plan = json(&second, "remote attach --take-over --dry-run");
     assert_eq!(plan["created_topics"], json!(["history"]));
     assert_eq!(json(&second, "topic list"), json!([]));
@@ -27,6 +28,11 @@ fn second_cluster_takes_over_only_when_told() {
     run(&second, "remote attach --take-over --yes").good();
     store(&second, "two");
     assert_eq!(run(&second, "consume history").good().stdout, "one\ntwo\n");
+
+    let notes = || json(&second, "remote status")["notes"].to_string();
+    assert!(!notes().contains("_schemas"));
+    second.run_with(&["schema", "add", "a", "-", "--format", "avro"], br#""int""#).good();
+    assert!(notes().contains("_schemas needs a backup"));
 
     await_status(&original, "unknown-catalog");
     await_status(&original, "give each cluster its own prefix");
