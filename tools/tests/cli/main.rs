@@ -20,6 +20,7 @@ mod find;
 mod groups;
 mod queues;
 mod remote;
+mod schemas;
 mod screen;
 mod tour;
 mod transactions;

@@ -87,17 +87,17 @@ fn compare(site: &Site, topic: &Topic, days: Days, reach: Reach, read: Read) -> 
     Ok(())
 }
 
-/// A search for a key finds its records or is incomplete, also if keys have a schema and no registry is named.
+/// A search for a key finds its records or is incomplete, also if keys have a schema and the registry is off.
 fn compare_keys(site: &Site, topic: &Topic) -> Vec<String> {
     let is_wanted = |offset: &i64| topic.entry(*offset).key.ends_with(b"key-1");
     let expected: Vec<_> =
         topic.expected(Days::default()).0.into_iter().filter(is_wanted).collect();
     let mut complaints = Vec::new();
-    for registry in [String::new(), format!("--schema-registry {}", site.registry.url())] {
+    for registry in ["--schema-registry off", ""] {
         for condition in ["--key key-1", "--key-contains y-1"] {
             let ran = site.run(&format!("find {} {condition} --format %o {registry}", topic.name));
             let found: Vec<i64> = ran.stdout.lines().rev().map(|it| it.parse().unwrap()).collect();
-            let is_excused = registry.is_empty()
+            let is_excused = !registry.is_empty()
                 && ran.stderr.starts_with("incomplete")
                 && ran.stderr.contains("--schema-registry");
             if found != expected && !is_excused {

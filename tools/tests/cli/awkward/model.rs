@@ -7,10 +7,13 @@ use thalweg_harness::schemas::{avro_bytes, framed};
 /// The field `city` of every value. Some values have it only behind escapes, or only once they are decoded.
 pub const CITY: &str = "Zürich";
 
-/// The schemas 1 and 2.
-pub const SCHEMAS: [&str; 2] = [
-    r#"{"type": "record", "name": "Visit", "fields": [{"name": "city", "type": "string"}]}"#,
-    r#""string""#,
+/// The schemas 1 and 2 of the cluster's registry, with their subjects.
+pub const SCHEMAS: [(&str, &str); 2] = [
+    (
+        "schemas-value",
+        r#"{"type": "record", "name": "Visit", "fields": [{"name": "city", "type": "string"}]}"#,
+    ),
+    ("schemas-key", r#""string""#),
 ];
 
 /// The fate of an offset.
@@ -34,6 +37,8 @@ pub struct Entry {
     pub day: i64,
     pub key: Vec<u8>,
     pub value: Option<Vec<u8>>,
+    /// Whether a header names the value's schema, by its guid.
+    pub has_guid: bool,
 }
 
 /// A topic with one partition, and an entry for each offset.
@@ -87,11 +92,12 @@ pub fn topics() -> Vec<Topic> {
     }
     compacted.entries[3].value = None;
 
-    let mut schemas = topic("schemas", &[(Plain, 1), (Plain, 2)]);
+    let mut schemas = topic("schemas", &[(Plain, 1), (Plain, 2), (Plain, 3)]);
     for entry in &mut schemas.entries {
         entry.key = framed(2, &avro_bytes(format!("key-{}", entry.day)));
         entry.value = Some(framed(1, &avro_bytes(CITY)));
     }
+    (schemas.entries[2].value, schemas.entries[2].has_guid) = (Some(avro_bytes(CITY)), true);
 
     let mut bytes = topic("bytes", &[(Plain, 1), (Plain, 2), (Plain, 3)]);
     bytes.entries[0].value = Some(br#"{"city":"Z\u00fcrich"}"#.to_vec());
@@ -128,6 +134,7 @@ fn topic(name: &'static str, fates: &[(State, i64)]) -> Topic {
         day,
         key: format!("key-{day}").into_bytes(),
         value: Some(format!(r#"{{"city":"{CITY}","id":"{name}-{offset}"}}"#).into_bytes()),
+        has_guid: false,
     };
     Topic { name, entries: fates.iter().enumerate().map(entry).collect() }
 }

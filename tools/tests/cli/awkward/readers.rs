@@ -246,11 +246,7 @@ fn queue(site: &Site, topic: &Topic, _: Days) -> Seen {
 }
 
 fn command(site: &Site, name: &str, topic: &Topic, days: Days, options: &str) -> Seen {
-    let mut line = format!(
-        "{name} {} {options} --format json --schema-registry {}",
-        topic.name,
-        site.registry.url()
-    );
+    let mut line = format!("{name} {} {options} --format json", topic.name);
     for (name, value) in bounds(days) {
         write!(line, " --{name} {value}").unwrap();
     }

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use thalweg_client::{AlterTopic, Client, Record, TimestampMs};
-use thalweg_harness::schemas::Registry;
 use thalweg_harness::{Broker, Ran, run, thalweg, until_async, until_blocking};
 use tokio::runtime::Runtime;
+use uuid::Uuid;
 
 use super::model::{self, Entry, SCHEMAS, State, Topic};
 use crate::web::http::Http;
@@ -24,7 +24,6 @@ pub const HEADER: (&str, &str) = ("model", "yes");
 pub struct Site {
     pub topics: Vec<Topic>,
     pub broker: Broker,
-    pub registry: Registry,
     pub runtime: Runtime,
     /// The broker with the repaired replica.
     second: Option<Broker>,
@@ -70,6 +69,7 @@ impl Site {
     fn build_with(settings: &[String]) -> Self {
         let mut site = Self::start(model::topics(), tempfile::tempdir().unwrap(), settings);
         site.run("cluster set balance=off").good();
+        site.register_schemas();
         for topic in site.topics.clone() {
             let policy = if topic.has(State::Compacted) { "compact" } else { "delete" };
             site.run(&format!("topic create {} -p 1 -c cleanup.policy={policy}", topic.name))
@@ -87,7 +87,7 @@ impl Site {
             site.publish(topic);
             assert_eq!(site.broker.stop(), 0);
             damage(&site.data("first"), topic, State::Damaged);
-            site.broker = start_broker(&site.data("first"), settings, &site.registry);
+            site.broker = start_broker(&site.data("first"), settings, None);
         }
         for topic in &others {
             site.publish(topic);
@@ -116,12 +116,23 @@ impl Site {
     }
 
     fn start(topics: Vec<Topic>, folder: TempDir, settings: &[String]) -> Self {
-        let registry = Registry::start();
-        for (id, schema) in (1..).zip(SCHEMAS) {
-            registry.add(id, "AVRO", schema);
+        let broker = start_broker(&folder.path().join("first"), settings, None);
+        Self { topics, broker, runtime: Runtime::new().unwrap(), second: None, folder }
+    }
+
+    /// A restored cluster gets the schemas only from its backup.
+    fn register_schemas(&self) {
+        for (id, (subject, schema)) in (1..).zip(SCHEMAS) {
+            let add = ["schema", "add", subject, "-", "--format", "avro", "--output", "json"];
+            assert_eq!(self.broker.run_with(&add, schema.as_bytes()).good().json()["id"], id);
         }
-        let broker = start_broker(&folder.path().join("first"), settings, &registry);
-        Self { topics, broker, registry, runtime: Runtime::new().unwrap(), second: None, folder }
+    }
+
+    /// The value of the header that names the schema of values.
+    fn guid_header(&self) -> Vec<u8> {
+        let shown = self.run("schema show --id 1 --output json").good().json();
+        let guid: Uuid = shown["guid"].as_str().unwrap().parse().unwrap();
+        [&[1], &guid.as_bytes()[..]].concat()
     }
 
     /// Runs a line of words.
@@ -148,7 +159,7 @@ impl Site {
 
     /// Gives each entry a batch of its own.
     fn publish(&self, topic: &Topic) {
-        let client = self.client();
+        let (client, guid) = (self.client(), self.guid_header());
         self.runtime.block_on(async {
             let plain = client.producer().build().await.unwrap();
             for (offset, entry) in (0..).zip(&topic.entries) {
@@ -165,7 +176,11 @@ impl Site {
                         transact(&client, topic, entry).await;
                     }
                     _ => {
-                        let receipt = plain.send(record(topic, entry)).await.unwrap();
+                        let mut record = record(topic, entry);
+                        if entry.has_guid {
+                            record = record.header("__value_schema_id", &guid);
+                        }
+                        let receipt = plain.send(record).await.unwrap();
                         assert_eq!(receipt.await.unwrap().offset.get(), offset);
                     }
                 }
@@ -187,14 +202,14 @@ impl Site {
     fn repair(&mut self, topic: &Topic, settings: &[String]) {
         let (name, data) = (topic.name, self.data("second"));
         let join = format!("join={}", self.broker.address);
-        let mut second = start_set(&data, settings, &join);
+        let mut second = start_broker(&data, settings, Some(&join));
         let alter = format!("topic alter {name} --replication-factor 2");
         until_blocking("the second broker gets a replica", || self.run(&alter).code == 0);
         let elect = || self.run(&format!("cluster elect {name}:0 --leader 2")).code == 0;
         until_blocking("the second replica is in sync", elect);
         assert_eq!(second.stop(), 0);
         let value = damage(&data, topic, State::Repaired);
-        let second = start_set(&data, settings, &join);
+        let second = start_broker(&data, settings, Some(&join));
         until_blocking("the second replica is repaired", || {
             // A read finds the damage sooner than the scrub.
             elect()
@@ -206,12 +221,8 @@ impl Site {
     }
 }
 
-fn start_broker(data: &Path, settings: &[String], registry: &Registry) -> Broker {
-    start_set(data, settings, &format!("schema_registry.url={}", registry.url()))
-}
-
-fn start_set(data: &Path, settings: &[String], another: &str) -> Broker {
-    let settings: Vec<_> = settings.iter().map(String::as_str).chain([another]).collect();
+fn start_broker(data: &Path, settings: &[String], another: Option<&str>) -> Broker {
+    let settings: Vec<_> = settings.iter().map(String::as_str).chain(another).collect();
     Broker::start_set(data, &settings, &[])
 }
 

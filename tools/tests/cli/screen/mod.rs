@@ -6,7 +6,7 @@ mod documents;
 mod moves;
 mod questions;
 mod tables;
-mod terminal;
+pub mod terminal;
 mod typing;
 
 use rustix::process::Signal;

@@ -10,6 +10,7 @@ mod lost_majority;
 mod one_broker;
 mod page;
 mod queues;
+mod schemas;
 mod script;
 mod secure;
 mod tasks;

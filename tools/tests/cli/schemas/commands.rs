@@ -1,0 +1,103 @@
+//! `thalweg schema list`, `show`, `add`, `check`, `set` and `delete`.
+
+use serde_json::json;
+
+use super::{CUSTOMER_PROTO, ORDER_PROTO, Site, optional_note, order, required_total};
+use crate::command_line::json_output::{compare, documented};
+
+#[test]
+fn subject_evolves_within_its_level() {
+    let site = Site::with_orders();
+    site.write("note.avsc", &order(&[optional_note()]));
+    site.write("total.avsc", &order(&[optional_note(), required_total()]));
+    assert_eq!(
+        site.run("schema check orders-value note.avsc").good().stdout,
+        "orders-value: compatible\n"
+    );
+    let refused = site.run("schema check orders-value total.avsc").failed(1, &["would refuse"]);
+    assert!(
+        refused.stdout.contains("incompatible") && refused.stdout.contains("total"),
+        "{refused:?}"
+    );
+    assert_eq!(site.json("schema show orders-value")["versions"], json!([1]));
+
+    let added =
+        |created| json!({"subject": "orders-value", "version": 2, "id": 2, "created": created});
+    assert_eq!(site.json("schema add orders-value note.avsc"), added(true));
+    assert_eq!(site.json("schema add orders-value note.avsc"), added(false));
+    site.run("schema add orders-value total.avsc").failed(1, &["total"]);
+    assert_eq!(site.json("schema set orders-value --compatibility NONE")["compatibility"], "NONE");
+    site.run("schema add orders-value total.avsc").good();
+
+    let set = site.json("schema set orders-value --compatibility default --mode readonly");
+    assert_eq!(set, json!({"compatibility": "BACKWARD", "mode": "READONLY"}));
+    site.run("schema delete orders-value@3 --yes").failed(1, &["orders-value"]);
+    site.run("schema set orders-value --mode default").good();
+    site.run("schema delete orders-value@3").failed(2, &["--yes"]);
+    site.run("schema delete orders-value@latest --yes").failed(2, &["the number of the version"]);
+    site.run("schema delete orders-value@3 --yes").good();
+    let shown = site.run("schema show orders-value").good().stdout;
+    for part in
+        ["version 2: Avro, id 2", "versions: 1, 2", "deleted versions: 3", "  \"name\": \"Order\""]
+    {
+        assert!(shown.contains(part), "no {part:?} in {shown}");
+    }
+    assert_eq!(site.json("schema show --id 3")["version"], 3);
+
+    site.run("schema delete orders-value --yes").good();
+    assert_eq!(site.json("schema list"), json!([]));
+    assert_eq!(site.json("schema list --deleted")[0]["deleted"], true);
+    assert_eq!(
+        site.json("schema delete orders-value --permanent --yes")["versions"],
+        json!([1, 2, 3])
+    );
+    site.run("schema show orders-value").failed(1, &["`thalweg schema list`"]);
+}
+
+#[test]
+fn imports_of_a_protobuf_file_become_references() {
+    let site = Site::start();
+    site.write("proto/shop/customer.proto", CUSTOMER_PROTO);
+    site.write("proto/shop/order.proto", ORDER_PROTO);
+    let arguments = "orders-value proto/shop/order.proto -I proto";
+    site.run("schema add orders-value proto/shop/order.proto").failed(1, &["shop/customer.proto"]);
+    assert!(
+        site.run(&format!("schema check {arguments}")).good().stdout.contains("cannot be checked")
+    );
+
+    let json_lines = |line: String| site.run(&format!("{line} --output json")).good().json_lines();
+    for (command, arguments) in [
+        ("schema add", arguments),
+        ("schema check", arguments),
+        ("schema list", ""),
+        ("schema show", "orders-value"),
+        ("schema set", ""),
+    ] {
+        compare(command, &json_lines(format!("{command} {arguments}")), &documented(command));
+    }
+    let reference =
+        json!({"name": "shop/customer.proto", "subject": "shop/customer.proto", "version": 1});
+    assert_eq!(site.json("schema show orders-value")["references"], json!([reference]));
+    assert_eq!(site.run("schema show orders-value --raw").good().stdout, ORDER_PROTO);
+
+    site.write("proto/shop/customer.proto", &CUSTOMER_PROTO.replace("string", "int32"));
+    site.run(&format!("schema check {arguments}")).failed(1, &["subject shop/customer.proto"]);
+    site.write("proto/shop/customer.proto", "syntax = \"proto3\"; import \"shop/order.proto\";");
+    site.run(&format!("schema add {arguments}")).failed(1, &["leads back"]);
+    site.run("schema delete shop/customer.proto --yes").failed(1, &["orders-value"]);
+    let deleted = json_lines("schema delete orders-value --yes".to_owned());
+    compare("schema delete", &deleted, &documented("schema delete"));
+}
+
+#[test]
+fn bad_files_are_named() {
+    let site = Site::start();
+    site.write("order.txt", "{");
+    site.write("order.proto", "syntax = \"proto3\";\nmessage {");
+    site.run("schema add a order.txt").failed(2, &["order.txt", "--format"]);
+    site.run("schema add a missing.avsc").failed(1, &["cannot read missing.avsc"]);
+    site.run("schema add a order.proto").failed(1, &["order.proto"]);
+    site.run("schema check a order.txt --format avro").failed(1, &["line 1"]);
+    site.add("a --reference b=gone", r#""b""#).failed(1, &["subject gone", "register it first"]);
+    assert_eq!(site.json("topic list"), json!([]));
+}

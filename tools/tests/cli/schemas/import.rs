@@ -1,0 +1,103 @@
+//! `thalweg schema import`, from another cluster's registry and from a stand-in.
+
+use serde_json::{Value, json};
+use thalweg_harness::Ran;
+use thalweg_harness::schemas::Registry;
+
+use super::{Site, optional_note, order};
+use crate::command_line::json_output::{compare, documented};
+
+const CUSTOMER: &str = r#"{"type":"record","name":"Customer","fields":[]}"#;
+
+/// The subject `a-value` refers to `z-customer`, which sorts after it.
+fn source() -> Site {
+    let site = Site::with_orders();
+    site.add("orders-value", &order(&[optional_note()])).good();
+    site.add("z-customer", CUSTOMER).good();
+    site.add(
+        "a-value --reference Customer=z-customer",
+        &order(&[json!({"name": "by", "type": "Customer"})]),
+    )
+    .good();
+    site.add(":.test:orders-value", r#""string""#).good();
+    site.run("schema delete orders-value@1 --yes").good();
+    site.run("schema set --compatibility full").good();
+    site.run("schema set a-value --compatibility none").good();
+    site
+}
+
+fn import(source: &Site, target: &Site) -> Ran {
+    target
+        .run(&format!("schema import --from http://{}/registry --output json", source.broker.http))
+}
+
+fn content(site: &Site) -> Vec<Value> {
+    let names =
+        ["orders-value@1", "orders-value@2", "z-customer", "a-value", ":.test:orders-value"];
+    names.map(|name| site.json(&format!("schema show {name}"))).into()
+}
+
+#[test]
+fn import_keeps_ids_deletions_and_levels() {
+    let (source, target) = (source(), Site::start());
+    let report = import(&source, &target).good().json();
+    compare("schema import", std::slice::from_ref(&report), &documented("schema import"));
+    let expected =
+        json!({"subjects": 4, "imported": 5, "unchanged": 0, "conflicts": [], "warnings": []});
+    assert_eq!(report, expected);
+    assert_eq!(content(&target), content(&source));
+
+    let records = target.broker.records("_schemas");
+    assert_eq!(import(&source, &target).good().json()["unchanged"], 5);
+    assert_eq!(target.broker.records("_schemas"), records);
+
+    source.add("later", r#""long""#).good();
+    source.run("schema delete a-value --yes").good();
+    source.run("schema delete z-customer --yes").good();
+    assert_eq!(import(&source, &target).good().json()["imported"], 1);
+    assert_eq!(content(&target), content(&source));
+    assert_eq!(target.add("own --output json", r#""int""#).good().json()["id"], 6);
+}
+
+#[test]
+fn conflict_is_reported_with_its_referrers() {
+    let (source, target) = (source(), Site::start());
+    target.add("z-customer", r#"{"type":"enum","name":"Customer","symbols":["A"]}"#).good();
+    let texts = [
+        "orders-value@1 with id 1",
+        "z-customer@1 with id 3",
+        "it refers to z-customer@1",
+        "3 conflicts",
+    ];
+    assert_eq!(import(&source, &target).failed(1, &texts).json()["imported"], 2);
+    assert_eq!(target.json("schema show --id 1")["subject"], "z-customer");
+    assert_eq!(target.json("schema set")["mode"], "READWRITE");
+}
+
+#[test]
+fn features_that_are_left_out_are_named() {
+    let (source, target) = (Registry::start(), Site::start());
+    let import = || target.run(&format!("schema import --from {}", source.url()));
+    import().failed(1, &["/subjects", "404"]);
+    let version = json!({"subject": "a", "version": 4, "id": 70, "schema": "\"int\""});
+    for (path, document) in [
+        ("/subjects?deleted=true", json!(["a"])),
+        ("/subjects/a/versions?deleted=true", json!([4])),
+        ("/subjects/a/versions", json!([4])),
+        ("/subjects/a/versions/4?deleted=true", version),
+        ("/config", json!({"compatibilityLevel": "NONE"})),
+        ("/config/a", json!({"compatibilityLevel": "FULL", "compatibilityGroup": "major"})),
+        ("/associations/subjects/a", json!([{"resourceName": "orders"}])),
+    ] {
+        source.add_document(path, &document);
+    }
+    import().failed(
+        0,
+        &["associations of a are left out", "compatibilityGroup of a is left out", "level NONE"],
+    );
+    let shown = target.json("schema show a");
+    assert_eq!(
+        [&shown["version"], &shown["id"], &shown["compatibility"]],
+        [&json!(4), &json!(70), &json!("FULL")]
+    );
+}

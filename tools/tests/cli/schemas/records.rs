@@ -1,0 +1,169 @@
+//! Producing through a schema, and decoding without an option.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use thalweg_harness::schemas::{avro_bytes, avro_long, framed};
+use uuid::Uuid;
+
+use super::{CUSTOMER_PROTO, ORDER_PROTO, Site, optional_note, order};
+use crate::access::Secured;
+use crate::screen::terminal::Terminal;
+use crate::web::http::Http;
+
+fn stored(site: &Site, topic: &str) -> String {
+    site.run(&format!("consume {topic} --encoding base64 --format %k:%v:%h")).good().stdout
+}
+
+#[test]
+fn programs_get_bytes_and_people_get_json() {
+    let site = Site::with_orders();
+    site.add("orders-key", r#""string""#).good();
+    let produce =
+        "produce orders --value-schema orders-value --key-schema orders-key --key-field id";
+    site.run_with(produce, "{\"id\":7}\n\n").good();
+    let (key, value) = (framed(2, &avro_bytes("7")), framed(1, &avro_long(7)));
+
+    for (options, expected) in [
+        ("--format value", [&value[..], b"\n"].concat()),
+        ("--format %k=%v", [&key[..], b"=", &value, b"\n"].concat()),
+        ("--format %#k=%#v", b"\"7\"={\"id\":7}\n".to_vec()),
+        ("--format %y=%v", b"Order={\"id\":7}\n".to_vec()),
+        ("--format value --schema-registry cluster", b"{\"id\":7}\n".to_vec()),
+    ] {
+        for command in ["consume orders", "find orders --field id=7"] {
+            let ran = site.run(&format!("{command} {options}")).good();
+            assert_eq!(ran.stdout.as_bytes(), expected, "{command} {options}");
+        }
+    }
+    let lines = Terminal::start(&mut site.broker.command(&["consume", "orders"])).lines();
+    assert!(lines.iter().any(|line| line.trim() == r#"{"id":7}"#), "{lines:?}");
+
+    let printed = site.run("consume orders --format json").good();
+    assert_eq!(printed.json()["value"], r#"{"id":7}"#);
+    assert_eq!(site.http().get("/v1/topics/orders/records").json(), printed.json());
+    assert_eq!(site.json("consume orders --schema-registry off").get("value_schema"), None);
+
+    site.run("topic create copy newer -p 1").good();
+    site.run_with("produce copy --format json", &printed.stdout).good();
+    assert_eq!(stored(&site, "copy"), stored(&site, "orders"));
+    site.add("orders-value", &order(&[optional_note()])).good();
+    site.run_with("produce newer --format json --value-schema orders-value@2", &printed.stdout)
+        .good();
+    assert_eq!(site.values("newer"), "{\"id\":7,\"note\":null}\n");
+}
+
+#[test]
+fn misfit_names_its_line_and_field() {
+    let (site, lines) = (Site::with_orders(), "{\"id\":1}\n{\"id\":true}\n");
+    let publish = |query: &str, body| {
+        site.http().post(
+            &format!("/v1/topics/orders/records?{query}"),
+            "application/x-ndjson",
+            body,
+        )
+    };
+    publish("value_schema=orders-value", lines)
+        .failed(400, &["line 2", ".id", "nothing was stored"]);
+    publish("value_schema=orders-value@9", lines).failed(404, &["orders-value"]);
+    publish("value_schema=other", lines).failed(404, &["GET /registry/subjects"]);
+    publish("message=Order", lines).failed(400, &["`value_schema`"]);
+    publish("value_schema=orders-value", "{\"id\":0}").good();
+    site.run_with("produce orders --value-schema orders-value", lines)
+        .failed(1, &["line 2", "does not fit orders-value@1", ".id"]);
+    assert_eq!(site.values("orders"), "{\"id\":0}\n{\"id\":1}\n");
+    assert_eq!(site.json("schema list").as_array().unwrap().len(), 1);
+}
+
+#[test]
+fn guid_in_a_header_names_a_protobuf_schema() {
+    let site = Site::start();
+    site.run("topic create orders -p 1").good();
+    site.write("shop/customer.proto", CUSTOMER_PROTO);
+    site.write("order.proto", ORDER_PROTO);
+    site.run("schema add orders-value order.proto").good();
+    let value = r#"{"id":7,"customer":{"name":"Zoë"}}"#;
+    let produce = "produce orders --value-schema orders-value --message";
+    site.run_with(&format!("{produce} Bill"), value).failed(1, &["Bill", "shop.Order"]);
+    site.run_with(&format!("{produce} Order"), value).good();
+
+    // The indexes of the second message move from the value to the header.
+    let bytes =
+        STANDARD.decode(site.json("consume orders")["value_base64"].as_str().unwrap()).unwrap();
+    let (indexes, payload) = bytes[5..].split_at(2);
+    let shown = site.json("schema show orders-value");
+    let guid: Uuid = shown["guid"].as_str().unwrap().parse().unwrap();
+    let header = STANDARD.encode([&[1], &guid.as_bytes()[..], indexes].concat());
+    let headers = [["__value_schema_id", &header]];
+    let line = json!({"encoding": "base64", "value": STANDARD.encode(payload), "headers": headers});
+    site.run_with("produce orders --format json", &line.to_string()).good();
+
+    assert_eq!(site.values("orders"), format!("{value}\n{value}\n"));
+    assert_eq!(
+        site.run("find orders --field customer.name=Zoë --format %o").good().stdout,
+        "1\n0\n"
+    );
+    let record = site.json("consume orders --from 1");
+    assert_eq!(record["value_schema"]["guid"], shown["guid"]);
+    assert_eq!(site.json(&format!("schema show --id {guid}")), shown);
+    site.run_with(&format!("{produce} Order --format json"), &record.to_string()).good();
+    assert_eq!(site.json("consume orders --from 2")["headers"], json!([]));
+}
+
+#[test]
+fn records_of_another_registry_stay_as_they_were() {
+    let site = Site::start();
+    site.run("topic create orders -p 1").good();
+    let line =
+        |value: &[u8]| json!({"value": "", "value_base64": STANDARD.encode(value)}).to_string();
+    let lines = [line(&framed(9, b"a")), line(&(1_i64 << 24).to_be_bytes())].join("\n");
+    site.run_with("produce orders --format json", &lines).good();
+    let without = site.run("consume orders --format json --schema-registry off").good().stdout;
+    let check = |site: &Site| {
+        let ran = site.run("consume orders --format json").good();
+        assert_eq!((&ran.stdout, &*ran.stderr), (&without, ""));
+        let ran = site.run("find orders --field id=1 --until 1").good();
+        assert!(
+            ran.stderr.starts_with("incomplete") && ran.stderr.contains("--schema-registry"),
+            "{ran:?}"
+        );
+    };
+    check(&site);
+    site.run("topic create _schemas -p 1 -c cleanup.policy=compact").good();
+    check(&site);
+    site.run("schema list").failed(1, &["schema.registry"]);
+    site.run("topic alter _schemas -c schema.registry=true").good();
+    site.add("other", &order(&[])).good();
+    check(&site);
+}
+
+#[test]
+fn each_caller_decodes_with_its_own_rights() {
+    let secured = Secured::start();
+    secured.write("order.avsc", order(&[]));
+    secured.write("orders.jsonl", "{\"id\":7}");
+    secured.run("topic create orders letters -p 1").good();
+    secured.add("ada", "--write orders --read orders --read letters");
+    secured.add("bob", "--read letters");
+    secured.run_as("ada", "schema add orders-value order.avsc").good();
+    secured.run_as("ada", "schema add payments-value order.avsc").failed(1, &["payments"]);
+    secured.run("produce letters --file orders.jsonl --value-schema orders-value").good();
+
+    let record = |user: &str| -> Value {
+        let password = std::fs::read_to_string(secured.path(&format!("{user}.password"))).unwrap();
+        Http::secured(&secured)
+            .basic(user, password.trim())
+            .get("/v1/topics/letters/records")
+            .good()
+            .json()
+    };
+    assert_eq!(record("ada")["value"], r#"{"id":7}"#);
+    assert_eq!(record("bob")["value"].as_str().unwrap().as_bytes(), framed(1, &avro_long(7)));
+
+    let backup = "backup create backup --topic orders --without-users";
+    let ran = secured.run_as("ada", backup).good();
+    assert!(ran.stderr.contains("may not read topic _schemas"), "{ran:?}");
+    secured.run("user grant ada --read _schemas").good();
+    let ran = secured.run_as("ada", &format!("{backup} --output json")).good();
+    assert_eq!((&ran.json()["topics"], &*ran.stderr), (&json!(2), ""));
+}
