@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-tiering bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once queue-kills tiering-kills
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once queue-kills registry-kills tiering-kills
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -76,6 +76,9 @@ chaos: ## every kind of fault on three brokers, and a checker for all that their
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50
 	$(TEST) --test cluster -- --include-ignored --nocapture writes_stop_briefly
 
+registry-kills: ## rival schemas are registered at three brokers while their leader is killed: make registry-kills N=20
+	N=$(or $(N),20) $(TEST) --test cluster -- --include-ignored --nocapture registry::registrations
+
 # With N below 20 the bounded lists of past changes are not full yet, so the test has to allow growth.
 memory: ## the heap of three brokers must stop growing while 4,000 topics are created and deleted
 	N=$(or $(N),20) $(TEST) --test memory -- --include-ignored --nocapture
@@ -92,8 +95,8 @@ upgrade-test: ## brokers of each earlier release and of this build in one cluste
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)
 sim-cluster: export CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS = true
 sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
-sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1, TRANSACTIONS=1, QUEUES=1 and TIERING=1 add those
-	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories$(if $(TIERING),_with_tiering,$(if $(MOVES),_with_moves)$(if $(TRANSACTIONS),_with_transactions)$(if $(QUEUES),_with_queues))
+sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1, TRANSACTIONS=1, QUEUES=1, TIERING=1 and MIRRORS=1 add those
+	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories$(if $(MIRRORS),_with_mirrors,$(if $(TIERING),_with_tiering,$(if $(MOVES),_with_moves)$(if $(TRANSACTIONS),_with_transactions)$(if $(QUEUES),_with_queues)))
 
 sim-seed: ## find a simulated history that reveals a planted defect: make sim-seed DEFECT=KeepSessions
 	DEFECT=$(or $(DEFECT),all) $(TEST) --test sim -- --include-ignored --nocapture defects::seeded
@@ -175,11 +178,17 @@ bench-moves: ## the rates of moves, backups and restores, and what moves cost li
 bench-tiering: ## what uploads, remote reads, a hanging store and a long history cost; five minutes; ROWS=reads selects rows
 	@benches/tiering.sh
 
+bench-migration: ## thalweg migrate against MirrorMaker 2, its delay, and a promotion; three minutes; needs Java and Maven
+	@benches/migration.sh
+
 bench-partitions: ## synced writes to 1,000 partitions against 8: latency, peak rate and CPU; as root also on a slow disk; five minutes
 	@benches/partitions.sh
 
 bench-search: ## a key against a full scan of 10 GiB (SIZE) with a cold cache, and what the index costs a producer; ten minutes
 	@benches/search.sh
+
+bench-registry: ## the schema registry's reads by id, registrations, and the load of 50,000 versions; needs Python; one minute
+	@benches/registry.sh
 
 bench-http: ## JSON lines by HTTP against thalweg produce, and the console's pages with 10,000 partitions; needs Python
 	@$(if $(THALWEG),,$(CARGO) build --release --package thalweg)
@@ -213,12 +222,16 @@ kafka-suite: ## librdkafka's own tests against brokers of ours; needs a C++ comp
 franz-go: ## franz-go's own tests of transactions and share groups against three brokers of ours; needs Go
 	@scripts/kafka/suite/franz-go.sh
 
+migrate: ## thalweg migrate moves topics, groups and Kafka Streams from Kafka 2.8, 3.9 and 4.3; needs what kafka-clients needs
+	@$(BUILD)
+	@NO_BUILD=1 scripts/kafka/migrate.sh
+
 mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
 	@scripts/kafka/mirror-maker.sh
 
-schema-registry: ## Avro, Protobuf and JSON Schema records with a real registry; needs Java, Maven and Python
+schema-registry: ## four clients with our schema registry, an import from Apicurio, and the oracles; needs Java, Maven, Python, Node and Go; STEPS=clients selects one
 	@$(BUILD)
-	@scripts/kafka/schema-registry.sh
+	@scripts/kafka/schema-registry.sh $(STEPS)
 
 exactly-once: ## Streams, Connect, Flink and our example copy records through kills; needs Java and Maven: make exactly-once KILLS=3
 	@KILLS=$(KILLS) scripts/kafka/exactly-once.sh

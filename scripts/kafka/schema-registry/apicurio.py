@@ -1,6 +1,7 @@
-"""Publishes records with Confluent's serializers, and compares Thalweg's JSON with the input.
+"""Publishes records with Confluent's serializers and Apicurio, and compares Thalweg's JSON with the
+input: first with Apicurio's schemas, then with their import.
 
-check.py THALWEG BROKER CONSOLE_URL REGISTRY_URL
+apicurio.py THALWEG BROKER CONSOLE_URL REGISTRY_URL
 """
 
 import json
@@ -130,12 +131,33 @@ def check(topic: str, orders: list[Order]) -> None:
     expect(f"{topic}: console", str(LARGE + 7) in page and "&lt;Zoë 7&gt;" in page, True)
 
 
+def check_import(orders: list[Order]) -> None:
+    subjects = registry.get_subjects()
+    report = json.loads(thalweg("schema", "import", "--from", REGISTRY, "--output", "json"))
+    expect("the imported versions", report["imported"], len(subjects))
+    for subject in subjects:
+        theirs = registry.get_latest_version(subject)
+        ours = json.loads(thalweg("schema", "show", subject, "--output", "json"))
+        found = (ours["id"], ours["version"])
+        expect(f"{subject}: id and version", found, (theirs.schema_id, theirs.version))
+    for topic in SERIALIZERS:
+        decoded = lines(thalweg("consume", topic, "--schema-registry", "cluster"))
+        expect(f"{topic}: consume after the import", decoded, orders)
+    report = json.loads(thalweg("schema", "import", "--from", REGISTRY, "--output", "json"))
+    expect("the versions of a second import", report["imported"], 0)
+    print(f"import: {len(subjects)} subjects keep their ids, and decode all records")
+
+
+SERIALIZERS = {"avro": avro, "protobuf": protobuf, "json": json_schema}
+
+
 def main() -> None:
     orders = [order(number) for number in range(RECORDS)]
-    for topic, make_serializer in [("avro", avro), ("protobuf", protobuf), ("json", json_schema)]:
+    for topic, make_serializer in SERIALIZERS.items():
         publish(topic, make_serializer(), orders)
         check(topic, orders)
         print(f"{topic}: {RECORDS} records are shown and found as JSON")
+    check_import(orders)
 
 
 main()
