@@ -350,6 +350,12 @@ defects! {
     DropCursor = "drop-cursor",
     /// Finish a dead record when its letter is sent, instead of when the letter is committed.
     FinishBeforeLetter = "finish-before-letter",
+    /// Confirm a change of the schema registry before it is committed.
+    ConfirmSchemaEarly = "confirm-schema-early",
+    /// Decide a change of the schema registry before its log is replayed to the end.
+    DecideOnIncompleteReplay = "decide-on-incomplete-replay",
+    /// Take the highest id of a schema only from the versions that the log still has.
+    ForgetHighestId = "forget-highest-id",
     /// Upload records above the high watermark.
     UploadUncommitted = "upload-uncommitted",
     /// Upload records above the last stable offset.
@@ -402,6 +408,60 @@ defects! {
     AttachKeepsEpochs = "attach-keeps-epochs",
     /// Take a store over with the next number of a catalog.
     AttachWithNextNumber = "attach-with-next-number",
+    /// Append copied batches although the mirror does not end at the expected end.
+    MirrorAtAnyEnd = "mirror-at-any-end",
+    /// Accept the batches of producers in a mirror.
+    WriteToMirror = "write-to-mirror",
+    /// Accept copied batches in the leader epoch that the promotion has started.
+    MirrorAfterPromotion = "mirror-after-promotion",
+    /// Respond to an append of copied batches before they are committed.
+    AckMirroredEarly = "ack-mirrored-early",
+    /// Fill a gap in an emptied mirror without a seal, although transactions are open.
+    GapWithoutSeal = "gap-without-seal",
+    /// Begin a gap with a seal although the mirror still has records.
+    SealAnyGap = "seal-any-gap",
+    /// Keep the producers and open transactions of the source after a promotion.
+    SkipSeal = "skip-seal",
+    /// Seal a promoted log without aborting its open transactions first.
+    SealBeforeAborts = "seal-before-aborts",
+    /// Do not seal a promoted log whose records are all deleted.
+    SealByLog = "seal-by-log",
+    /// Seal a promoted log again in each leader epoch.
+    SealAgain = "seal-again",
+    /// Enlist a mirror in a transaction.
+    EnlistMirror = "enlist-mirror",
+    /// Confirm a marker for a mirror without a write.
+    ConfirmMarkerOnMirror = "confirm-marker-on-mirror",
+    /// Accept a copied commit over another offset than the offset that it names.
+    CopyOverAnyOffset = "copy-over-any-offset",
+    /// Accept a copied commit over the offset that it names, whatever the commit time.
+    CopyOverAnyTime = "copy-over-any-time",
+    /// Accept a copied commit over the commit of a consumer.
+    CopyOverOwnCommit = "copy-over-own-commit",
+    /// Drop the settings of a mirror when a request replaces all settings of its topic.
+    AlterDropsMirror = "alter-drops-mirror",
+    /// Copy without comparing the mirror's last batch with the source.
+    SkipOverlap = "skip-overlap",
+    /// Go on copying after a refusal or a lost response, without a new comparison.
+    SkipRecheck = "skip-recheck",
+    /// Go on copying after an error of the source, without a new comparison.
+    IgnoreSourceElection = "ignore-source-election",
+    /// Append across a gap that the source has deleted, before the mirror's records are deleted.
+    AppendBeforeDeleting = "append-before-deleting",
+    /// Delete the records of a topic without confirming that it is still a mirror.
+    DeleteUnconfirmed = "delete-unconfirmed",
+    /// Read a group's offset at the source before its offset in the target.
+    ReadSourceOffsetFirst = "read-source-offset-first",
+    /// Copy the offset of a group before the mirrors have the group's output.
+    CommitBeforeOutput = "commit-before-output",
+    /// Copy an offset that is above the mirror's high watermark.
+    CommitBeyondMirror = "commit-beyond-mirror",
+    /// Promote a mirror while a transaction is open.
+    PromoteOpenTransaction = "promote-open-transaction",
+    /// Do not commit a group's offset again before a promotion if the target has that offset.
+    SkipEqualCommit = "skip-equal-commit",
+    /// Trust the copy of a compacted topic although tombstones may have expired unseen.
+    TrustLateCopy = "trust-late-copy",
 }
 
 impl fmt::Display for Defect {

@@ -1,0 +1,97 @@
+//! Decides deletions. A soft deletion hides a version, but keeps its schema for the records that carry its id. Only then
+//! can a permanent deletion remove it.
+
+use crate::call::Wanted;
+use crate::query::Visible;
+use crate::record::{Key, Record};
+use crate::request::{Decision, Request};
+use crate::response::{Code, Error, Response};
+use crate::schema::Version;
+use crate::settings::Mode;
+
+pub(crate) fn delete_subject(request: &Request<'_>) -> Result<Decision, Error> {
+    let (registry, subject) = (request.registry, &request.subject);
+    let is_permanent = request.query.is_set("permanent");
+    request.latest(Visible::All)?;
+    let live: Vec<_> = request.versions(Visible::Live).collect();
+    let versions = match (is_permanent, live.is_empty()) {
+        (false, false) => live,
+        (true, true) => request.versions(Visible::All).collect(),
+        (false, true) => return Err(Code::SubjectSoftDeleted.because(deleted_already(subject))),
+        (true, false) => return Err(Code::SubjectNotSoftDeleted.because(not_deleted_yet(subject))),
+    };
+    let mut records = records(request, &versions, is_permanent)?;
+    // A later subject of this name begins with the defaults.
+    if is_permanent && registry.own_config(subject).is_some() {
+        records.extend(registry.tombstones(&Key::Config(subject.clone())));
+    }
+    if is_permanent && registry.own_mode(subject).is_some() {
+        records.extend(registry.tombstones(&Key::Mode(subject.clone())));
+    }
+    let numbers: Vec<_> = versions.iter().map(|version| version.key.number).collect();
+    let summary = format!("{} {subject} with {} versions", verb(is_permanent), numbers.len());
+    Ok(Decision { records, summary, response: Response::json(&numbers) })
+}
+
+pub(crate) fn delete_version(request: &Request<'_>, wanted: Wanted) -> Result<Decision, Error> {
+    let is_permanent = request.query.is_set("permanent");
+    let visible =
+        if wanted == Wanted::Latest && !is_permanent { Visible::Live } else { Visible::All };
+    let version = request.version(wanted, visible)?;
+    let Version { key, id, .. } = version;
+    match (is_permanent, version.is_deleted) {
+        (false, true) => Err(Code::VersionSoftDeleted.because(deleted_already(key))),
+        (true, false) => Err(Code::VersionNotSoftDeleted.because(not_deleted_yet(key))),
+        _ => Ok(Decision {
+            records: records(request, &[version], is_permanent)?,
+            summary: format!("{} {key} with id {id}", verb(is_permanent)),
+            response: Response::json(&key.number),
+        }),
+    }
+}
+
+/// `versions` are ordered by their keys.
+fn records(
+    request: &Request<'_>,
+    versions: &[&Version],
+    is_permanent: bool,
+) -> Result<Vec<Record>, Error> {
+    // An import repeats the soft deletions of its source, in any order.
+    let is_imported = request.writable_mode()? == Mode::Import && !is_permanent;
+    // A soft-deleted schema is still read by its id, and then needs its references.
+    let needs_it = |referrer: &&Version| {
+        let goes_too = versions.binary_search_by_key(&&referrer.key, |it| &it.key).is_ok();
+        !is_imported && !goes_too && (is_permanent || !referrer.is_deleted)
+    };
+    let mut records = Vec::new();
+    for version in versions {
+        if let Some(referrer) = request.registry.referring_to(&version.key).find(needs_it) {
+            let is_named = request.may_read(&referrer.key.subject);
+            let name =
+                if is_named { referrer.key.to_string() } else { "another subject".to_owned() };
+            return Err(Code::StillReferenced.because(format!(
+                "{} is a reference of {name}; {} that first",
+                version.key,
+                verb(is_permanent)
+            )));
+        }
+        if is_permanent {
+            records.extend(request.registry.tombstones(&Key::Version(version.key.clone())));
+        } else {
+            records.push(Record::of_version(&Version { is_deleted: true, ..(*version).clone() }));
+        }
+    }
+    Ok(records)
+}
+
+const fn verb(is_permanent: bool) -> &'static str {
+    if is_permanent { "permanently delete" } else { "soft-delete" }
+}
+
+fn deleted_already(name: &impl std::fmt::Display) -> String {
+    format!("{name} is soft-deleted already; permanent=true removes it")
+}
+
+fn not_deleted_yet(name: &impl std::fmt::Display) -> String {
+    format!("{name} must be soft-deleted before it is deleted permanently")
+}

@@ -1,0 +1,153 @@
+//! The entry of every call, and the order of a change:
+//!
+//! ```text
+//! replay to the log end -> decide -> append, if the log still ends there -> replay the commit -> respond
+//! ```
+//!
+//! A call that writes nothing needs only the committed records, so it is answered while a change is on its way.
+
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use serde_json::json;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::Offset;
+use thalweg_protocol::batch::HEADER_BYTES;
+
+use crate::call::{Call, Route};
+use crate::record::{Key, Record};
+use crate::request::{Decision, Facts, Request};
+use crate::response::{Code, Error, Response};
+use crate::rights::{Caller, Need};
+use crate::state::Registry;
+use crate::{compatibility, configuring, deleting, reading, registering};
+
+/// The most bytes that a batch needs for a record besides its key and value.
+const RECORD_OVERHEAD_BYTES: usize = 32;
+
+/// The next step of the driver.
+#[derive(Debug)]
+pub enum Step {
+    Respond(Response),
+    /// Replay up to this offset, and handle the call again.
+    Replay(Offset),
+    Append(Change),
+}
+
+/// A decided change.
+#[derive(Debug)]
+pub struct Change {
+    /// The decision holds only while the log ends here.
+    pub log_end: Offset,
+    /// They fit into one batch, and must be appended as such.
+    pub records: Vec<Record>,
+    /// The change in words.
+    pub summary: String,
+    /// The topic of its subject.
+    pub topic: Option<String>,
+    response: Response,
+}
+
+impl Change {
+    /// The response to an appended change, once `registry` has replayed it in the same leader epoch.
+    pub fn confirmation(&self, registry: &Registry) -> Option<Response> {
+        let count = i64::try_from(self.records.len()).unwrap_or(i64::MAX);
+        let mut is_committed = registry.end() >= self.log_end.plus(count);
+        if planted(Defect::ConfirmSchemaEarly) {
+            is_committed = true;
+        }
+        is_committed.then(|| self.response.clone())
+    }
+}
+
+/// Handles a call whose caller has the right that it [needs](Call::need). `registry` must have all committed records.
+pub fn handle(
+    registry: &Registry,
+    call: &Call,
+    body: &[u8],
+    facts: &Facts,
+    caller: &dyn Caller,
+) -> Step {
+    let aliased = call.route.follows_alias().then(|| registry.aliased(&call.subject)).flatten();
+    let subject = aliased.unwrap_or_else(|| call.subject.clone());
+    let request = Request { registry, subject, query: &call.query, body, facts, caller };
+    let step = decide(&request, call).and_then(|decision| conclude(&request, decision));
+    step.unwrap_or_else(|error| Step::Respond(error.into()))
+}
+
+fn decide(request: &Request<'_>, call: &Call) -> Result<Decision, Error> {
+    if request.subject != call.subject {
+        let description = format!("the topic for which {} is an alias", call.subject);
+        request.require(Need::on(&request.subject, call.operation()), &description)?;
+    }
+    let response = match call.route {
+        Route::Root => Response::raw("{}"),
+        Route::ClusterId => {
+            // As Kafka's protocol shows it.
+            let id = BASE64_URL_SAFE_NO_PAD.encode(request.facts.cluster.as_bytes());
+            let clusters = json!({ "kafka-cluster": id, "schema-registry-cluster": "thalweg" });
+            Response::json(&json!({ "id": id, "scope": { "path": [], "clusters": clusters } }))
+        }
+        Route::Release => {
+            Response::json(&json!({ "version": env!("CARGO_PKG_VERSION"), "commitId": "" }))
+        }
+        Route::Formats => Response::json(&["AVRO", "JSON", "PROTOBUF"]),
+        Route::Associations => Response::raw("[]"),
+        Route::Contexts => reading::contexts(request)?,
+        Route::Subjects => reading::subjects(request)?,
+        Route::Schemas => reading::schemas(request)?,
+        Route::Id(id, part) => reading::by_id(request, id, part)?,
+        Route::Guid(guid) => reading::by_guid(request, guid)?,
+        Route::IdsOfGuid(guid) => reading::ids_of_guid(request, guid)?,
+        Route::Versions => reading::versions(request)?,
+        Route::Version(wanted, part) => reading::version(request, wanted, part)?,
+        Route::LatestWithMetadata => reading::latest_with_metadata(request)?,
+        Route::Lookup => reading::look_up(request)?,
+        Route::Check(wanted) => compatibility::check(request, wanted)?,
+        Route::Register => return registering::register(request),
+        Route::DeleteSubject => return deleting::delete_subject(request),
+        Route::DeleteVersion(wanted) => return deleting::delete_version(request, wanted),
+        Route::Config(action) => return configuring::config(request, action),
+        Route::Mode(action) => return configuring::mode(request, action),
+    };
+    Ok(response.into())
+}
+
+fn conclude(request: &Request<'_>, decision: Decision) -> Result<Step, Error> {
+    let Decision { mut records, summary, response } = decision;
+    let Facts { log_end, is_mirror, batch_bytes_max, .. } = *request.facts;
+    if records.is_empty() {
+        return Ok(Step::Respond(response));
+    }
+    if is_mirror {
+        return Err(Code::NotPermitted.because(format!(
+            "cannot {summary}: _schemas is a mirror; make the change at its source, or promote the topic with \
+             `thalweg migrate promote`"
+        )));
+    }
+    let mut is_behind = request.registry.end() < log_end;
+    if planted(Defect::DecideOnIncompleteReplay) {
+        is_behind = false;
+    }
+    if is_behind {
+        return Ok(Step::Replay(log_end));
+    }
+    // The first change in a log needs a mark even without a new id. Otherwise a deletion could remove the last trace of another
+    // registry's id, and a level that is set first would make our own log look like another registry's.
+    if !request.registry.ids().has_mark()
+        && records.iter().all(|record| record.key != Key::Mark.encode())
+    {
+        records.push(Key::Mark.record(&request.next_mark()));
+    }
+    let bytes = |it: &Record| {
+        RECORD_OVERHEAD_BYTES + it.key.len() + it.value.as_ref().map_or(0, bytes::Bytes::len)
+    };
+    let bytes = HEADER_BYTES + records.iter().map(bytes).sum::<usize>();
+    if bytes > batch_bytes_max {
+        return Err(Code::TooLarge.because(format!(
+            "cannot {summary}: that takes {bytes} bytes, and a batch of _schemas has at most {batch_bytes_max}; raise its \
+             max.message.bytes"
+        )));
+    }
+    let topic = request.subject.topic().map(str::to_owned);
+    Ok(Step::Append(Change { log_end, records, summary, topic, response }))
+}

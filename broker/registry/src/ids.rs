@@ -1,0 +1,112 @@
+//! The ids that were ever assigned.
+//!
+//! A permanent deletion and a compaction remove every trace of an id from its versions. So each new id is written together
+//! with a [`Mark`], which has the highest id of each context. Records of other topics may also carry ids that this log has
+//! lost. So the next id skips [`IDS_SKIPPED`] unless the last mark proves that the log is whole.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::LeaderEpoch;
+
+const IDS_SKIPPED: i32 = 10_000;
+
+/// The log to which a mark belongs. A backup, a mirror and a takeover all continue in another log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    pub(crate) cluster: String,
+    pub(crate) topic: String,
+}
+
+/// The highest id of each context.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Highest {
+    #[serde(rename = "highest")]
+    of_contexts: BTreeMap<String, i32>,
+    /// Applies to all contexts, also to those whose records may all be lost.
+    floor: i32,
+}
+
+impl Highest {
+    pub(crate) fn of(&self, context: &str) -> i32 {
+        self.of_contexts.get(context).map_or(self.floor, |id| self.floor.max(*id))
+    }
+
+    pub(crate) fn contexts(&self) -> usize {
+        self.of_contexts.len()
+    }
+
+    pub(crate) fn raise(&mut self, context: &str, id: i32) {
+        if let Some(highest) = self.of_contexts.get_mut(context) {
+            *highest = id.max(*highest);
+        } else {
+            self.of_contexts.insert(context.to_owned(), id);
+        }
+    }
+
+    fn skip(&mut self) {
+        for id in self.of_contexts.values_mut().chain([&mut self.floor]) {
+            *id = id.saturating_add(IDS_SKIPPED);
+        }
+    }
+}
+
+/// The value of our `NOOP` record.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Mark {
+    #[serde(flatten)]
+    origin: Origin,
+    #[serde(flatten)]
+    pub(crate) highest: Highest,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Ids {
+    highest: Highest,
+    /// The origin and the leader epoch of the last mark, unless records behind it are lost.
+    marked: Option<(Origin, LeaderEpoch)>,
+}
+
+impl Ids {
+    pub(crate) fn replay_id(&mut self, context: &str, id: i32) {
+        self.highest.raise(context, id);
+    }
+
+    pub(crate) fn replay_mark(&mut self, mark: Mark, epoch: LeaderEpoch) {
+        self.marked = Some((mark.origin, epoch));
+        if planted(Defect::ForgetHighestId) {
+            return;
+        }
+        self.highest.floor = self.highest.floor.max(mark.highest.floor);
+        for (context, id) in mark.highest.of_contexts {
+            self.highest.raise(&context, id);
+        }
+    }
+
+    pub(crate) const fn has_mark(&self) -> bool {
+        self.marked.is_some()
+    }
+
+    pub(crate) fn forget_mark(&mut self) {
+        self.marked = None;
+    }
+
+    /// The next mark, without the new id. `unclean_epoch` is the last epoch whose leader may have lacked committed records.
+    pub(crate) fn next_mark(
+        &self,
+        origin: Origin,
+        unclean_epoch: LeaderEpoch,
+        is_log_empty: bool,
+    ) -> Mark {
+        let is_whole = match &self.marked {
+            Some((marked, epoch)) => *marked == origin && *epoch >= unclean_epoch,
+            None => is_log_empty && unclean_epoch == LeaderEpoch::UNCHECKED,
+        };
+        let mut highest = self.highest.clone();
+        if !is_whole {
+            highest.skip();
+        }
+        Mark { origin, highest }
+    }
+}

@@ -1,0 +1,39 @@
+//! The schema registry, as a pure state machine.
+//!
+//! This package is internal to Thalweg: any release may change its API.
+//!
+//! A [`Registry`] is the result of the records of the topic `_schemas`. [`handle`] takes a [`Call`] of Confluent's REST API,
+//! and returns a response, or the records of a [`Change`]. The state changes only when the driver replays committed records,
+//! so a change that fails needs no undoing. Never reads a clock, sends or stores.
+//!
+//! Invariants: a change is decided on all earlier records, and confirmed only after its own replay; an id never names another
+//! schema, unless an import says so; a version is admitted only if the check could decide that it is compatible.
+
+mod call;
+mod compatibility;
+mod configuring;
+mod deleting;
+mod guid;
+mod handling;
+mod ids;
+mod query;
+mod reading;
+mod record;
+mod registering;
+mod request;
+mod response;
+mod rights;
+mod schema;
+mod settings;
+mod sources;
+mod state;
+mod subject;
+mod submitted;
+
+pub use call::{Call, Cost};
+pub use handling::{Change, Step, handle};
+pub use record::Record;
+pub use request::Facts;
+pub use response::{Code, Error, Response};
+pub use rights::{Caller, Need};
+pub use state::Registry;

@@ -1,0 +1,78 @@
+//! The parameters of a call. Unknown parameters are ignored, because clients send those of newer registries.
+
+use crate::response::{Code, Error, quoted};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Query(Vec<(String, String)>);
+
+/// The versions that a call sees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Visible {
+    Live,
+    All,
+    Deleted,
+}
+
+impl Visible {
+    pub(crate) const fn includes(self, is_deleted: bool) -> bool {
+        match self {
+            Self::Live => !is_deleted,
+            Self::All => true,
+            Self::Deleted => is_deleted,
+        }
+    }
+}
+
+impl Query {
+    pub(crate) fn parse(text: &str) -> Self {
+        Self(form_urlencoded::parse(text.as_bytes()).into_owned().collect())
+    }
+
+    pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.0.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+
+    pub(crate) fn text(&self, name: &'static str) -> Option<&str> {
+        self.all(name).next()
+    }
+
+    /// Python's client writes `True`.
+    pub(crate) fn is_set(&self, name: &'static str) -> bool {
+        self.text(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    pub(crate) fn visible(&self) -> Visible {
+        if self.is_set("deletedOnly") {
+            Visible::Deleted
+        } else if self.is_set("deleted") {
+            Visible::All
+        } else {
+            Visible::Live
+        }
+    }
+
+    /// Whether a Protobuf schema is wanted as a descriptor.
+    pub(crate) fn wants_serialized(&self) -> bool {
+        self.text("format").is_some_and(|format| format.eq_ignore_ascii_case("serialized"))
+    }
+
+    /// The items that `offset` and `limit` select.
+    pub(crate) fn page<I: Iterator>(
+        &self,
+        items: I,
+    ) -> Result<impl Iterator<Item = I::Item> + use<I>, Error> {
+        let (offset, limit) = (self.count("offset")?, self.count("limit")?);
+        Ok(items.skip(offset.unwrap_or(0)).take(limit.unwrap_or(usize::MAX)))
+    }
+
+    /// A negative number stands for none.
+    fn count(&self, name: &'static str) -> Result<Option<usize>, Error> {
+        let Some(text) = self.text(name).filter(|text| !text.is_empty()) else { return Ok(None) };
+        let number: i64 = text.parse().map_err(|_| {
+            let message =
+                format!("the parameter {name} is {}; expected a whole number", quoted(text));
+            Code::BadRequest.because(message)
+        })?;
+        Ok(usize::try_from(number).ok())
+    }
+}

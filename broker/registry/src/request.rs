@@ -1,0 +1,148 @@
+//! One call with all that its handler may ask, and the checks that the handlers share.
+
+use serde::de::DeserializeOwned;
+use thalweg_protocol::access::Operation;
+use thalweg_protocol::{ClusterId, LeaderEpoch, Offset, TopicId};
+use thalweg_schema_formats::cause;
+
+use crate::call::Wanted;
+use crate::ids::{Mark, Origin};
+use crate::query::{Query, Visible};
+use crate::record::Record;
+use crate::response::{Code, Error, Response};
+use crate::rights::{Caller, Need};
+use crate::schema::Version;
+use crate::settings::Mode;
+use crate::state::Registry;
+use crate::subject::{Subject, VersionKey};
+
+/// Enough for the largest schema with each byte escaped.
+const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
+
+/// The facts about the log and the broker at the time of a call.
+#[derive(Clone, Copy, Debug)]
+pub struct Facts {
+    pub cluster: ClusterId,
+    pub topic: TopicId,
+    pub log_end: Offset,
+    /// The last epoch whose leader may have lacked committed records, or [`LeaderEpoch::UNCHECKED`].
+    pub unclean_epoch: LeaderEpoch,
+    /// Whether the topic is a copy of the `_schemas` of another cluster, which alone assigns ids.
+    pub is_mirror: bool,
+    pub batch_bytes_max: usize,
+    /// The [memory](Registry::bytes) above which the registry takes nothing new.
+    pub bytes_max: usize,
+}
+
+pub(crate) struct Request<'a> {
+    pub(crate) registry: &'a Registry,
+    /// With its alias resolved.
+    pub(crate) subject: Subject,
+    pub(crate) query: &'a Query,
+    pub(crate) body: &'a [u8],
+    pub(crate) facts: &'a Facts,
+    pub(crate) caller: &'a dyn Caller,
+}
+
+/// The result of a handler. Without records, the response is valid at once.
+pub(crate) struct Decision {
+    pub(crate) records: Vec<Record>,
+    /// The change in words, for the audit log.
+    pub(crate) summary: String,
+    pub(crate) response: Response,
+}
+
+impl From<Response> for Decision {
+    fn from(response: Response) -> Self {
+        Self { records: Vec::new(), summary: String::new(), response }
+    }
+}
+
+impl<'a> Request<'a> {
+    /// Parses the body. `code` is for an object whose fields do not fit.
+    pub(crate) fn parse_body<T: DeserializeOwned>(&self, code: Code) -> Result<T, Error> {
+        let bytes = self.body.len();
+        if bytes > BODY_BYTES_MAX {
+            let message = format!("the body has {bytes} bytes; the limit is {BODY_BYTES_MAX}");
+            return Err(Code::TooLarge.because(message));
+        }
+        // Serde would also fill the fields of a struct from an array.
+        if !self.body.trim_ascii_start().starts_with(b"{") {
+            return Err(Code::BadRequest.because("the body is not a JSON object"));
+        }
+        serde_json::from_slice(self.body).map_err(|error| {
+            if error.is_data() {
+                code.because(format!("the body does not fit this request: {}", cause(error)))
+            } else {
+                Code::BadRequest.because(format!("the body is not JSON: {}", cause(error)))
+            }
+        })
+    }
+
+    pub(crate) fn may_read(&self, subject: &Subject) -> bool {
+        Need::on(subject, Operation::Describe).is_none_or(|need| self.caller.allows(need))
+    }
+
+    pub(crate) fn require(&self, need: Option<Need<'_>>, description: &str) -> Result<(), Error> {
+        let checked = need.map_or(Ok(()), |need| self.caller.require(need, description));
+        checked.map_err(|denial| Code::Forbidden.because(denial))
+    }
+
+    pub(crate) fn require_on_registry(&self, operation: Operation) -> Result<(), Error> {
+        self.require(Some(Need::on_registry(operation)), "the topic _schemas")
+    }
+
+    /// The mode of the subject, unless that refuses changes.
+    pub(crate) fn writable_mode(&self) -> Result<Mode, Error> {
+        match self.registry.mode(&self.subject) {
+            mode @ (Mode::ReadOnly | Mode::ReadOnlyOverride) => Err(Code::NotPermitted.because(
+                format!("{} is in the mode {mode}; PUT /mode changes that", self.subject),
+            )),
+            mode => Ok(mode),
+        }
+    }
+
+    /// Refuses an entry of about this size if the registry is full.
+    pub(crate) fn check_room(&self, bytes: usize) -> Result<(), Error> {
+        let (used, max) = (self.registry.bytes(), self.facts.bytes_max);
+        if used + bytes > max {
+            return Err(Code::TooLarge.because(format!(
+                "the registry is full: it holds {used} bytes, and its limit is {max}; delete versions permanently"
+            )));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn next_mark(&self) -> Mark {
+        let Facts { cluster, topic, log_end, unclean_epoch, .. } = *self.facts;
+        let origin = Origin { cluster: cluster.to_string(), topic: topic.to_string() };
+        self.registry.ids().next_mark(origin, unclean_epoch, log_end == Offset::ZERO)
+    }
+
+    /// These versions of the subject, the oldest first.
+    pub(crate) fn versions(
+        &self,
+        visible: Visible,
+    ) -> impl DoubleEndedIterator<Item = &'a Version> + use<'a> {
+        self.registry.versions_of(&self.subject).filter(move |it| visible.includes(it.is_deleted))
+    }
+
+    /// The newest of these versions. Without any, the subject does not exist.
+    pub(crate) fn latest(&self, visible: Visible) -> Result<&'a Version, Error> {
+        self.versions(visible).next_back().ok_or_else(|| self.no_subject())
+    }
+
+    pub(crate) fn version(&self, wanted: Wanted, visible: Visible) -> Result<&'a Version, Error> {
+        let latest = self.latest(visible)?;
+        let Wanted::Number(number) = wanted else { return Ok(latest) };
+        let key = VersionKey::new(&self.subject, number);
+        let found = self.registry.version(&key).filter(|it| visible.includes(it.is_deleted));
+        found
+            .ok_or_else(|| Code::NoVersion.because(format!("Version not found: there is no {key}")))
+    }
+
+    /// Some clients look for the first words of this message.
+    pub(crate) fn no_subject(&self) -> Error {
+        Code::NoSubject.because(format!("Subject not found: there is no {}", self.subject))
+    }
+}

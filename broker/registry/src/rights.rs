@@ -1,0 +1,34 @@
+//! The rights on subjects, which are rights on topics.
+
+use thalweg_protocol::access::Operation;
+
+use crate::subject::Subject;
+
+/// A right that a call needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Need<'a> {
+    pub operation: Operation,
+    /// The topic of the subject. The same right on `_schemas` also suffices, and is the only way without a topic.
+    pub topic: Option<&'a str>,
+}
+
+impl<'a> Need<'a> {
+    /// `None` if every caller may do so: subjects without a topic are shared.
+    pub(crate) fn on(subject: &'a Subject, operation: Operation) -> Option<Self> {
+        let topic = subject.topic();
+        (topic.is_some() || operation != Operation::Describe).then_some(Self { operation, topic })
+    }
+
+    pub(crate) const fn on_registry(operation: Operation) -> Self {
+        Self { operation, topic: None }
+    }
+}
+
+/// The rights that depend on the state: those for ids, lists, references, aliases and imports.
+pub trait Caller {
+    /// Audits nothing, so it suits the entries of lists.
+    fn allows(&self, need: Need<'_>) -> bool;
+
+    /// The error has `description` in place of a topic that the caller may not describe.
+    fn require(&self, need: Need<'_>, description: &str) -> Result<(), String>;
+}

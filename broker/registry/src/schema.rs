@@ -1,0 +1,144 @@
+//! A schema as it is stored, and the versions that have it.
+
+use std::sync::{Arc, OnceLock};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use thalweg_schema_formats::{Identity, SchemaFormat};
+use uuid::Uuid;
+
+use crate::response::{quoted, to_json};
+use crate::subject::{Subject, VersionKey};
+
+/// The metadata or the rules of a data contract. Only clients interpret them.
+pub(crate) type Object = Map<String, Value>;
+
+/// An estimate of the memory that a version takes besides its texts, with its entries in the indexes.
+const VERSION_OVERHEAD_BYTES: usize = 640;
+
+/// The same for a reference.
+const REFERENCE_OVERHEAD_BYTES: usize = 192;
+
+/// The factor by which parsed JSON is usually larger than its text.
+const PARSED_JSON_FACTOR: usize = 16;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Reference {
+    /// The name of an Avro type, the path of a Protobuf file, or the target of a `$ref`.
+    pub(crate) name: String,
+    pub(crate) subject: String,
+    pub(crate) version: i32,
+}
+
+impl Reference {
+    /// The version that is meant in a schema of this context.
+    pub(crate) fn target(&self, context: &str) -> VersionKey {
+        VersionKey { subject: Subject::within(context, &self.subject), number: self.version }
+    }
+}
+
+/// The parts of a schema that requests, records and responses have in common.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Content {
+    #[serde(rename = "schemaType", skip_serializing_if = "is_default")]
+    pub(crate) format: SchemaFormat,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) references: Vec<Reference>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) metadata: Option<Object>,
+    #[serde(rename = "ruleSet", skip_serializing_if = "Option::is_none")]
+    pub(crate) rules: Option<Object>,
+    #[serde(rename = "schema")]
+    pub(crate) text: String,
+}
+
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// The fields of a request with a schema, and of the record of a version. Clients send `null` for any of them.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Fields {
+    schema: Option<String>,
+    schema_type: Option<String>,
+    references: Option<Vec<Reference>>,
+    metadata: Option<Object>,
+    rule_set: Option<Object>,
+    pub(crate) id: Option<i32>,
+    pub(crate) version: Option<i32>,
+    /// Only in requests.
+    pub(crate) guid: Option<String>,
+    /// Only in records: the guid in Base64.
+    pub(crate) md5: Option<String>,
+    pub(crate) deleted: Option<bool>,
+}
+
+impl Fields {
+    pub(crate) fn take_content(&mut self) -> Result<Content, String> {
+        let name = self.schema_type.take().unwrap_or_default();
+        let format = match name.to_ascii_uppercase().as_str() {
+            "" | "AVRO" => SchemaFormat::Avro,
+            "PROTOBUF" => SchemaFormat::Protobuf,
+            "JSON" => SchemaFormat::Json,
+            _ => {
+                let name = quoted(&name);
+                return Err(format!("schemaType is {name}; expected AVRO, PROTOBUF or JSON"));
+            }
+        };
+        Ok(Content {
+            format,
+            text: self.schema.take().ok_or("the field schema is missing")?,
+            references: self.references.take().unwrap_or_default(),
+            metadata: self.metadata.take(),
+            rules: self.rule_set.take(),
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Schema {
+    pub(crate) content: Content,
+    pub(crate) guid: Uuid,
+    /// Computed at the first comparison, because a replay parses nothing. `None` if the text does not parse.
+    pub(crate) identity: OnceLock<Option<Identity>>,
+}
+
+impl Schema {
+    pub(crate) fn new(content: Content, guid: Uuid) -> Arc<Self> {
+        Arc::new(Self { content, guid, identity: OnceLock::new() })
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Version {
+    pub(crate) key: VersionKey,
+    /// Unique within the context of the subject.
+    pub(crate) id: i32,
+    pub(crate) schema: Arc<Schema>,
+    /// Whether it is soft-deleted.
+    pub(crate) is_deleted: bool,
+}
+
+impl Version {
+    pub(crate) fn context(&self) -> &str {
+        self.key.subject.context()
+    }
+
+    /// The versions to which it refers directly.
+    pub(crate) fn targets(&self) -> impl Iterator<Item = VersionKey> {
+        self.schema.content.references.iter().map(|reference| reference.target(self.context()))
+    }
+
+    /// An estimate of its memory.
+    pub(crate) fn bytes(&self) -> usize {
+        let Content { references, metadata, rules, text, .. } = &self.schema.content;
+        let references = references.iter();
+        let references =
+            references.map(|it| REFERENCE_OVERHEAD_BYTES + it.name.len() + 2 * it.subject.len());
+        let contract =
+            metadata.iter().chain(rules).map(|it| PARSED_JSON_FACTOR * to_json(it).len());
+        let parts: usize = references.chain(contract).sum();
+        VERSION_OVERHEAD_BYTES + self.key.subject.as_str().len() + text.len() + parts
+    }
+}

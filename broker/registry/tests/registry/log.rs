@@ -1,0 +1,74 @@
+//! The log of `_schemas`, as a list.
+
+use std::collections::BTreeMap;
+
+use thalweg_protocol::{ClusterId, LeaderEpoch, Offset, TopicId};
+use thalweg_registry::{Facts, Record, Registry};
+
+#[derive(Clone, Debug)]
+pub struct Stored {
+    pub offset: i64,
+    pub epoch: i32,
+    pub record: Record,
+}
+
+#[derive(Debug, Default)]
+pub struct Log {
+    pub records: Vec<Stored>,
+    pub end: i64,
+    pub epoch: i32,
+}
+
+impl Log {
+    pub fn append(&mut self, records: &[Record]) {
+        for record in records {
+            self.records.push(Stored {
+                offset: self.end,
+                epoch: self.epoch,
+                record: record.clone(),
+            });
+            self.end += 1;
+        }
+    }
+
+    pub fn between(&self, from: i64, below: i64) -> impl Iterator<Item = &Stored> {
+        self.records.iter().filter(move |stored| (from..below).contains(&stored.offset))
+    }
+
+    /// Returns the reasons for which records were skipped.
+    pub fn replay(&self, registry: &mut Registry, below: i64) -> Vec<String> {
+        let mut skipped = Vec::new();
+        for Stored { offset, epoch, record } in self.between(registry.end().get(), below) {
+            let (offset, epoch) = (Offset::new(*offset), LeaderEpoch::new(*epoch));
+            skipped.extend(
+                registry.replay(offset, epoch, Some(&record.key), record.value.as_deref()).err(),
+            );
+        }
+        registry.pass(Offset::new(below));
+        registry.check_invariants().unwrap();
+        skipped
+    }
+
+    /// Keeps the last record of each key below `below`, unless it is a tombstone. Returns the number of removed records.
+    pub fn compact(&mut self, below: i64) -> usize {
+        let last: BTreeMap<_, _> =
+            self.between(0, below).map(|it| (it.record.key.clone(), it.offset)).collect();
+        let before = self.records.len();
+        self.records.retain(|it| {
+            it.offset >= below || (last[&it.record.key] == it.offset && it.record.value.is_some())
+        });
+        before - self.records.len()
+    }
+
+    pub fn facts(&self) -> Facts {
+        Facts {
+            cluster: ClusterId::from_bytes([1; 16]),
+            topic: TopicId::from_bytes([2; 16]),
+            log_end: Offset::new(self.end),
+            unclean_epoch: LeaderEpoch::UNCHECKED,
+            is_mirror: false,
+            batch_bytes_max: 8 << 20,
+            bytes_max: 256 << 20,
+        }
+    }
+}

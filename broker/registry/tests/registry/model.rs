@@ -1,0 +1,251 @@
+//! Random histories of overlapping calls, with late commits, lost responses, compactions and changes of the leader.
+//!
+//! The judge reads the committed records itself, and has a check of compatibility of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fastrand::Rng;
+use serde_json::{Value, json};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::histories::{self, Verdict};
+use thalweg_harness::{assert_caught_by_any, totals};
+use thalweg_registry::{Call, Change, Registry, Response, Step, handle};
+
+use crate::log::Log;
+use crate::site::Rights;
+
+const SUBJECTS: [&str; 3] = ["one", "two", ":.eu:one"];
+const STEPS: usize = 400;
+
+totals! {
+    confirmed, found_again, incompatible, waited_for_replay, outdated, lost_responses, lost_changes, leaders,
+    compacted, removed_versions,
+}
+
+#[test]
+fn first_histories_keep_the_guarantees() {
+    histories::run_all(20, run);
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn random_histories_keep_the_guarantees() {
+    histories::run_all(300, run);
+}
+
+#[test]
+fn planted_defects_are_caught() {
+    let defects = [
+        (Defect::ConfirmSchemaEarly, "is confirmed, but not committed"),
+        (Defect::DecideOnIncompleteReplay, "has a rival"),
+        (Defect::ForgetHighestId, "names another schema"),
+    ];
+    assert_caught_by_any(&defects, 0..300, |seed, _| run(seed, &mut Totals::default()));
+}
+
+/// A subject and the number of a version.
+type Slot = (String, i64);
+
+#[derive(Default)]
+struct Judge {
+    /// The values of the versions that exist.
+    versions: BTreeMap<Slot, Value>,
+    /// The schema of each id that was ever committed, by whether it is in the default context.
+    ids: BTreeMap<(bool, i64), Value>,
+    ever: BTreeSet<(Slot, i64)>,
+}
+
+fn slot(value: &Value) -> Slot {
+    (value["subject"].as_str().unwrap().to_owned(), value["version"].as_i64().unwrap())
+}
+
+fn fields(version: &Value) -> Vec<Value> {
+    let schema: Value = serde_json::from_str(version["schema"].as_str().unwrap()).unwrap();
+    schema["fields"].as_array().unwrap().clone()
+}
+
+fn can_read(reader: &Value, writer: &Value) -> bool {
+    let written = fields(writer);
+    fields(reader).iter().all(|field| match written.iter().find(|it| it["name"] == field["name"]) {
+        Some(same) => same["type"] == field["type"],
+        None => field.get("default").is_some(),
+    })
+}
+
+impl Judge {
+    fn commit(&mut self, key: &[u8], value: Option<&[u8]>, totals: &mut Totals) -> Verdict {
+        let key: Value = serde_json::from_slice(key).unwrap();
+        if key["keytype"] != "SCHEMA" {
+            return Ok(());
+        }
+        let slot = slot(&key);
+        let Some(value) = value else {
+            totals.removed_versions += u64::from(self.versions.remove(&slot).is_some());
+            return Ok(());
+        };
+        let value: Value = serde_json::from_slice(value).unwrap();
+        let is_earlier =
+            |(other, it): &(&Slot, &Value)| other.0 == slot.0 && it["deleted"] == false;
+        let latest = self.versions.iter().rfind(is_earlier).map(|(_, version)| version);
+        let is_rival =
+            self.versions.contains_key(&slot) || latest.is_some_and(|it| !can_read(&value, it));
+        if value["deleted"] == false && is_rival {
+            return Err(format!("{slot:?} has a rival"));
+        }
+        let id = value["id"].as_i64().unwrap();
+        let first =
+            self.ids.entry((!slot.0.starts_with(':'), id)).or_insert(value["schema"].clone());
+        if *first != value["schema"] {
+            return Err(format!("the id {id} of {slot:?} names another schema"));
+        }
+        self.ever.insert((slot.clone(), id));
+        self.versions.insert(slot, value);
+        Ok(())
+    }
+
+    fn confirm(&self, response: &Response) -> Verdict {
+        let version: Value = serde_json::from_slice(&response.body).unwrap();
+        match version["id"].as_i64() {
+            Some(id) if !self.ever.contains(&(slot(&version), id)) => {
+                Err(format!("{version} is confirmed, but not committed"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn compare(&self, listed: &Response) -> Verdict {
+        let listed: Vec<Value> = serde_json::from_slice(&listed.body).unwrap();
+        let facts =
+            |it: &Value| (slot(it), it["id"].clone(), it["schema"].clone(), it["deleted"] == true);
+        let is_equal = listed.iter().map(facts).eq(self.versions.values().map(facts));
+        is_equal
+            .then_some(())
+            .ok_or_else(|| format!("the registry has {listed:?}, not {:?}", self.versions))
+    }
+}
+
+struct World<'a> {
+    rng: Rng,
+    log: Log,
+    committed: i64,
+    /// The ends of the batches that are not committed.
+    batch_ends: Vec<i64>,
+    registry: Registry,
+    decided: Vec<Change>,
+    appended: Vec<Change>,
+    judge: Judge,
+    totals: &'a mut Totals,
+}
+
+fn run(seed: u64, totals: &mut Totals) -> Verdict {
+    let (log, batch_ends, registry, decided, appended, judge) = Default::default();
+    let rng = Rng::with_seed(seed);
+    let mut world =
+        World { rng, log, committed: 0, batch_ends, registry, decided, appended, judge, totals };
+    for _ in 0..STEPS {
+        match world.rng.u8(0..100) {
+            0..35 => world.call()?,
+            35..60 => world.append(),
+            60..78 => world.commit(1)?,
+            78..92 => world.confirm()?,
+            92..96 => world.totals.compacted += world.log.compact(world.committed) as u64,
+            _ => world.change_leader()?,
+        }
+    }
+    world.change_leader()
+}
+
+impl World<'_> {
+    fn step(&self, method: &str, path: &str, body: &Value) -> Step {
+        let (call, body) = (Call::parse(method, path).unwrap(), body.to_string());
+        handle(&self.registry, &call, body.as_bytes(), &self.log.facts(), &Rights::default())
+    }
+
+    fn schema(&mut self) -> Value {
+        let field = |name: &str| match self.rng.u8(0..6) {
+            0 => Some(json!({ "name": name, "type": "int" })),
+            1 | 2 => Some(json!({ "name": name, "type": "int", "default": 0 })),
+            3 => Some(json!({ "name": name, "type": "string", "default": "" })),
+            _ => None,
+        };
+        let fields: Vec<_> = ["a", "b", "c"].into_iter().filter_map(field).collect();
+        json!({ "schema": json!({ "type": "record", "name": "Order", "fields": fields }).to_string() })
+    }
+
+    fn call(&mut self) -> Verdict {
+        let subject = format!("/subjects/{}", SUBJECTS[self.rng.usize(..SUBJECTS.len())]);
+        let (method, rest) = match self.rng.u8(0..10) {
+            0 => ("DELETE", ""),
+            1 => ("DELETE", "?permanent=true"),
+            2 => ("DELETE", "/versions/latest"),
+            3 | 4 => ("DELETE", "/versions/latest?permanent=true"),
+            _ => ("POST", "/versions"),
+        };
+        let body = self.schema();
+        match self.step(method, &format!("{subject}{rest}"), &body) {
+            Step::Respond(response) => {
+                self.totals.found_again += u64::from(response.status == 200);
+                self.totals.incompatible += u64::from(response.status == 409);
+                return self.judge.confirm(&response);
+            }
+            Step::Replay(_) => self.totals.waited_for_replay += 1,
+            Step::Append(change) => self.decided.push(change),
+        }
+        Ok(())
+    }
+
+    fn append(&mut self) {
+        let Some(change) = take_any(&mut self.decided, &mut self.rng) else { return };
+        if change.log_end.get() == self.log.end {
+            self.log.append(&change.records);
+            self.batch_ends.push(self.log.end);
+            self.appended.push(change);
+        } else {
+            self.totals.outdated += 1;
+        }
+    }
+
+    fn commit(&mut self, batches: usize) -> Verdict {
+        let batches = batches.min(self.batch_ends.len());
+        let end = self.batch_ends.drain(..batches).next_back().unwrap_or(self.committed);
+        for stored in self.log.between(self.committed, end) {
+            self.judge.commit(&stored.record.key, stored.record.value.as_deref(), self.totals)?;
+        }
+        self.committed = end;
+        assert_eq!(self.log.replay(&mut self.registry, end), [""; 0]);
+        Ok(())
+    }
+
+    fn confirm(&mut self) -> Verdict {
+        let Some(change) = take_any(&mut self.appended, &mut self.rng) else { return Ok(()) };
+        if self.rng.u8(0..8) == 0 {
+            self.totals.lost_responses += 1;
+        } else if let Some(response) = change.confirmation(&self.registry) {
+            self.totals.confirmed += 1;
+            self.judge.confirm(&response)?;
+        } else {
+            self.appended.push(change);
+        }
+        Ok(())
+    }
+
+    /// The new leader has all committed batches and some others, and serves once those are committed, too.
+    fn change_leader(&mut self) -> Verdict {
+        let kept = self.rng.usize(..=self.batch_ends.len());
+        self.totals.lost_changes += self.batch_ends.drain(kept..).count() as u64;
+        let end = self.batch_ends.last().copied().unwrap_or(self.committed);
+        self.log.records.retain(|stored| stored.offset < end);
+        (self.log.end, self.log.epoch) = (end, self.log.epoch + 1);
+        (self.registry, self.decided, self.appended) = Default::default();
+        self.totals.leaders += 1;
+        self.commit(kept)?;
+        let Step::Respond(listed) = self.step("GET", "/schemas?deleted=true", &Value::Null) else {
+            panic!("a list is a change")
+        };
+        self.judge.compare(&listed)
+    }
+}
+
+fn take_any(changes: &mut Vec<Change>, rng: &mut Rng) -> Option<Change> {
+    (!changes.is_empty()).then(|| changes.swap_remove(rng.usize(..changes.len())))
+}

@@ -1,0 +1,69 @@
+//! The rights that depend on the state. `broker/tests/security/rights/` has those that follow from the path.
+
+use serde_json::{Value, json};
+use thalweg_protocol::access::Operation::{AlterConfigs, Delete, Write};
+
+use crate::site::{Rights, Site, avro, referring, with};
+
+/// The caller has rights only on `orders`. The ids are 1 of `shared`, 2 of `payments-value`, and 3 of `invoices-value`.
+fn site() -> Site {
+    let mut site = Site::new();
+    site.register("shared", avro(&["a"]));
+    site.register("payments-value", avro(&["card"]));
+    site.register("invoices-value", referring("shared", 1));
+    site.ok("PUT /config/orders-key", json!({ "alias": "payments-value" }));
+    site.ok("PUT /mode/:.old:", json!({ "mode": "IMPORT" }));
+    site.rights =
+        Rights(Some(vec![(Write, "orders"), (AlterConfigs, "orders"), (Delete, "orders")]));
+    site
+}
+
+#[test]
+fn id_is_readable_through_any_subject() {
+    let mut site = site();
+    site.get("/schemas/ids/1");
+    site.refused(
+        "GET /schemas/ids/2",
+        Value::Null,
+        40301,
+        "a topic that uses the schema with id 2",
+    );
+    assert_eq!(site.register("orders-value", avro(&["card"])), (1, 2));
+    assert_eq!(site.get("/schemas/ids/2/subjects"), json!(["orders-value"]));
+}
+
+#[test]
+fn lists_leave_out_forbidden_subjects() {
+    let mut site = site();
+    assert_eq!(site.get("/subjects"), json!(["shared"]));
+    assert_eq!(site.get("/schemas").as_array().unwrap().len(), 1);
+    assert_eq!(site.get("/subjects/shared/versions/1/referencedby"), json!([]));
+}
+
+#[test]
+fn reference_needs_the_right_to_read_it() {
+    let mut site = site();
+    for subject in ["payments-value", "missing-value"] {
+        site.refused("POST /subjects/orders-value/versions", referring(subject, 1), 40301, subject);
+    }
+    site.register("orders-value", referring("shared", 1));
+}
+
+#[test]
+fn alias_grants_nothing() {
+    let mut site = site();
+    site.refused("GET /subjects/orders-key/versions", Value::Null, 40301, "is an alias");
+    site.refused("POST /subjects/orders-key/versions", avro(&[]), 40301, "is an alias");
+    site.refused("PUT /config/orders-value", json!({ "alias": "shared" }), 40301, "_schemas");
+    site.fails("DELETE /config/orders-key", 40301);
+    site.ok("PUT /config/orders-key", json!({ "compatibility": "NONE" }));
+}
+
+#[test]
+fn import_needs_a_right_on_the_registry() {
+    let mut site = site();
+    let body = with(avro(&[]), json!({ "id": 7 }));
+    site.refused("POST /subjects/:.old:orders-value/versions", body.clone(), 40301, "_schemas");
+    site.rights = Rights(Some(vec![(Write, "_schemas")]));
+    assert_eq!(site.register(":.old:orders-value", body), (1, 7));
+}

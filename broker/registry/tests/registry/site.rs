@@ -1,0 +1,154 @@
+//! A registry whose changes are committed at once.
+
+use serde_json::{Value, json};
+use thalweg_protocol::access::Operation;
+use thalweg_registry::{Call, Caller, Facts, Need, Record, Registry, Response, Step, handle};
+
+use crate::log::Log;
+
+/// The operations and topics that a caller has; `None` for all.
+#[derive(Default)]
+pub struct Rights(pub Option<Vec<(Operation, &'static str)>>);
+
+impl Caller for Rights {
+    fn allows(&self, need: Need<'_>) -> bool {
+        let covers = |(operation, topic): &(Operation, &str)| {
+            operation.implies(need.operation)
+                && (*topic == "_schemas" || need.topic == Some(*topic))
+        };
+        self.0.as_ref().is_none_or(|rights| rights.iter().any(covers))
+    }
+
+    fn require(&self, need: Need<'_>, description: &str) -> Result<(), String> {
+        self.allows(need).then_some(()).ok_or_else(|| format!("no right on {description}"))
+    }
+}
+
+pub struct Site {
+    pub log: Log,
+    pub registry: Registry,
+    pub rights: Rights,
+    pub adjust: fn(&mut Facts),
+}
+
+impl Site {
+    pub fn new() -> Self {
+        Self {
+            log: Log::default(),
+            registry: Registry::default(),
+            rights: Rights::default(),
+            adjust: |_| {},
+        }
+    }
+
+    pub fn send(&mut self, method: &str, path: &str, body: &[u8]) -> Response {
+        let call = match Call::parse(method, path) {
+            Ok(call) => call,
+            Err(error) => return error.into(),
+        };
+        if let Some(Err(denial)) = call.need().map(|need| self.rights.require(need, "the path")) {
+            return thalweg_registry::Code::Forbidden.because(denial).into();
+        }
+        let mut facts = self.log.facts();
+        (self.adjust)(&mut facts);
+        match handle(&self.registry, &call, body, &facts, &self.rights) {
+            Step::Respond(response) => response,
+            Step::Replay(end) => panic!("the log is replayed to {end}"),
+            Step::Append(change) => {
+                assert_eq!(self.append(&change.records), [""; 0]);
+                change.confirmation(&self.registry).unwrap()
+            }
+        }
+    }
+
+    pub fn append(&mut self, records: &[Record]) -> Vec<String> {
+        self.log.append(records);
+        self.log.replay(&mut self.registry, self.log.end)
+    }
+
+    /// Appends a record as another registry would. An empty value stands for a tombstone.
+    pub fn write(&mut self, key: &str, value: &str) -> Vec<String> {
+        let value = (!value.is_empty()).then(|| value.to_owned().into());
+        self.append(&[Record { key: key.to_owned().into(), value }])
+    }
+
+    /// Compacts the log, and loads it in a new leader epoch.
+    pub fn reload(&mut self) {
+        self.log.compact(self.log.end);
+        self.log.epoch += 1;
+        self.registry = Registry::default();
+        self.log.replay(&mut self.registry, self.log.end);
+    }
+
+    /// `line` is the method and the path.
+    fn call(&mut self, line: &str, body: &Value) -> (u16, Value) {
+        let (method, path) = line.split_once(' ').unwrap();
+        let response = self.send(method, path, body.to_string().as_bytes());
+        (response.status, serde_json::from_slice(&response.body).unwrap())
+    }
+
+    #[track_caller]
+    pub fn ok(&mut self, line: &str, body: Value) -> Value {
+        let (status, response) = self.call(line, &body);
+        assert_eq!(status, 200, "{line}: {response}");
+        response
+    }
+
+    #[track_caller]
+    pub fn get(&mut self, path: &str) -> Value {
+        self.ok(&format!("GET {path}"), Value::Null)
+    }
+
+    #[track_caller]
+    pub fn delete(&mut self, path: &str) -> Value {
+        self.ok(&format!("DELETE {path}"), Value::Null)
+    }
+
+    /// Returns the version and the id.
+    #[track_caller]
+    pub fn register(&mut self, subject: &str, body: Value) -> (i64, i64) {
+        let response = self.ok(&format!("POST /subjects/{subject}/versions"), body);
+        (response["version"].as_i64().unwrap(), response["id"].as_i64().unwrap())
+    }
+
+    /// Checks the error, and that the call has written nothing.
+    #[track_caller]
+    pub fn refused(&mut self, line: &str, body: Value, code: u16, text: &str) {
+        let end = self.log.end;
+        let (status, response) = self.call(line, &body);
+        assert_eq!(response["error_code"], code, "{line}: {response}");
+        assert_eq!(status, if code < 1_000 { code } else { code / 100 });
+        assert!(response["message"].as_str().unwrap().contains(text), "{line}: {response}");
+        assert_eq!(self.log.end, end, "{line}");
+    }
+
+    #[track_caller]
+    pub fn fails(&mut self, line: &str, code: u16) {
+        self.refused(line, Value::Null, code, "");
+    }
+}
+
+/// The body for an Avro record with these fields of the type `int`. A name that ends in `?` has a default.
+pub fn avro(fields: &[&str]) -> Value {
+    let field = |name: &&str| match name.strip_suffix('?') {
+        Some(name) => json!({ "name": name, "type": "int", "default": 0 }),
+        None => json!({ "name": name, "type": "int" }),
+    };
+    let fields: Vec<_> = fields.iter().map(field).collect();
+    json!({ "schema": json!({ "type": "record", "name": "Order", "fields": fields }).to_string() })
+}
+
+/// The body for an Avro record that contains the record `Order` of this version.
+pub fn referring(subject: &str, version: i32) -> Value {
+    let fields = json!([{ "name": "order", "type": "Order" }]);
+    json!({
+        "schema": json!({ "type": "record", "name": "Invoice", "fields": fields }).to_string(),
+        "references": [{ "name": "Order", "subject": subject, "version": version }],
+    })
+}
+
+/// `body` with further fields.
+pub fn with(mut body: Value, fields: Value) -> Value {
+    body.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    body
+}
