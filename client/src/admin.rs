@@ -4,12 +4,15 @@ mod access;
 mod backup;
 mod broker_settings;
 mod cluster;
+mod copied_offsets;
 mod group_details;
 mod group_lag;
 mod groups;
 mod membership;
+mod mirrors;
 mod moves;
 mod queues;
+mod registry;
 mod remote;
 mod survey;
 mod topic;
@@ -30,12 +33,15 @@ pub use access::{AlteredAccess, BrokerSecurity};
 pub use backup::{BatchPosition, StoredBatches};
 pub use broker_settings::BrokerSetting;
 pub use cluster::{LeaderChoice, OfflineReplica};
+pub use copied_offsets::CopiedOffset;
 pub use group_details::{GroupDetails, QueuePartition};
 pub use group_lag::StableEnd;
 pub use groups::{GroupListing, PlannedReset, ResetTo};
 pub use membership::VoterChoice;
+pub use mirrors::{MirrorAppend, MirrorEnds, MirrorError};
 pub use moves::{AlterCluster, PartitionMove};
 pub use queues::{GroupSetting, NewQueue};
+pub use registry::RegistryResponse;
 pub use remote::{
     AttachRemote, BrokerStore, PartitionTiers, RemoteAttachment, RemoteCatalog, RemoteDamage,
     RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets,

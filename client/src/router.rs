@@ -11,6 +11,7 @@ mod failover;
 mod hedging;
 mod offsets;
 mod refresh;
+mod registry;
 mod waiting;
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -65,6 +66,8 @@ pub(crate) struct Router {
     refreshing: tokio::sync::Mutex<()>,
     /// The last broker that responded to a request that any broker can handle, and when.
     last_response: Mutex<Option<(Arc<str>, Instant)>>,
+    /// The address of the broker that has last answered for the schema registry.
+    registry: Mutex<Option<Arc<str>>>,
     waits: WaitList,
 }
 
@@ -87,6 +90,7 @@ impl Router {
             metadata: Metadata::new(),
             refreshing: tokio::sync::Mutex::new(()),
             last_response: Mutex::default(),
+            registry: Mutex::default(),
             waits: WaitList::default(),
         }
     }
