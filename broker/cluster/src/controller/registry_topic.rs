@@ -1,0 +1,57 @@
+//! Protects the topic of the schema registry.
+//!
+//! The registry orders its changes in one partition, and retention would delete schemas that records still need.
+
+use thalweg_base::config::{
+    CleanupPolicy, SCHEMA_REGISTRY, TopicConfig, TopicConfigError, TopicOverrides,
+};
+use thalweg_protocol::TopicName;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+
+use super::Refusal;
+use crate::metadata::image::{Configs, Image, Topic, is_switched_on};
+use crate::metadata::record::REGISTRY_SINCE;
+
+/// Checks a topic as it is after its creation or a change.
+pub(super) fn check(
+    image: &Image,
+    name: &TopicName,
+    partitions: usize,
+    configs: &Configs,
+) -> Result<(), Refusal> {
+    let (found, needed) = (image.metadata_version(), REGISTRY_SINCE);
+    if let Some(value) = configs.get(SCHEMA_REGISTRY).filter(|_| found < needed) {
+        let (name, setting) = (name.clone(), format!("{SCHEMA_REGISTRY}={value}"));
+        return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
+    }
+    // Without the defaults, which could change later.
+    let config = TopicConfig::resolve(&TopicOverrides::new(), configs);
+    // A request that replaces all settings must not drop the policy together with its protection.
+    let was_registry = image.topic_named(name.as_str()).is_some_and(|it| it.is_registry());
+    let reason = if !is_switched_on(configs, SCHEMA_REGISTRY) && !was_registry {
+        return Ok(());
+    } else if name.as_str() != SCHEMAS_TOPIC {
+        "only the topic _schemas can have schema.registry=true"
+    } else if partitions != 1 {
+        "with schema.registry=true, the topic must have exactly one partition"
+    } else if config.cleanup_policy != CleanupPolicy::Compact {
+        "with schema.registry=true, the topic itself must have cleanup.policy=compact"
+    } else {
+        return Ok(());
+    };
+    Err(refuse(name, reason))
+}
+
+/// A mirror holds only a copy.
+pub(super) fn check_deletion(topic: &Topic) -> Result<(), Refusal> {
+    if topic.is_registry() && !topic.is_mirror() {
+        let reason = "the topic holds the schemas without which records cannot be decoded; to delete it anyway, first set \
+            schema.registry=false";
+        return Err(refuse(&topic.name, reason));
+    }
+    Ok(())
+}
+
+fn refuse(name: &TopicName, reason: &str) -> Refusal {
+    Refusal::Config { name: name.clone(), reason: TopicConfigError::Together(reason.to_owned()) }
+}
