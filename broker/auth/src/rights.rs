@@ -188,7 +188,7 @@ impl Rights {
     }
 
     /// The decision, also in `report`.
-    fn is_granted(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
+    pub fn is_granted(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
         self.bypasses_acls() || self.acls_allow(image, operation, resource)
     }
 

@@ -219,7 +219,7 @@ impl Appending {
             let now = services.clock.wall();
             let checked: Result<_, Failure> = SCRATCH.with_borrow_mut(|scratch| {
                 let partition = services.table.get(item.partition)?;
-                super::refuse_internal(&partition, "written to")?;
+                super::refuse_internal(services, &partition, "written to")?;
                 refuse_doubted(&services.table, item.partition)?;
                 let check = partition.check_briefly(&item.records, now, scratch)?;
                 Ok((partition, check))

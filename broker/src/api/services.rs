@@ -11,7 +11,7 @@ use crate::auth::Auth;
 use crate::base::{Clock, ReadPool};
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, MetadataHandle};
 use crate::config::{AppliedDefaults, BrokerConfig, Defaults};
-use crate::coordinator::{Coordinator, Queues};
+use crate::coordinator::{Coordinator, Queues, SchemaRegistry};
 use crate::metrics::ClientMetrics;
 use crate::partition::{CompactorHandle, Decompressor, Recompression, Table};
 use crate::replication::LeaderSessions;
@@ -29,6 +29,7 @@ pub(crate) struct Services {
     pub(crate) followers: Arc<LeaderSessions>,
     pub(crate) groups: Coordinator,
     pub(crate) queues: Queues,
+    pub(crate) registry: SchemaRegistry,
     pub(crate) compactor: CompactorHandle,
     /// Checks batches that decompress to many bytes.
     pub(crate) decompressor: Decompressor,

@@ -4,7 +4,7 @@
 //! Their state is determined by the records in the shard. The pure [`ShardState`] turns requests into records, and one
 //! `replay` applies them, both live and when loading. Each shard has a worker, which appends the records of a round and
 //! sends the responses and markers once the records are committed. `queues` runs the queues of the partitions that are led
-//! here. Shards and partitions reach each other by `calls`.
+//! here. Shards and partitions reach each other by `calls`. `registry` runs the schema registry if `_schemas` is led here.
 //!
 //! Invariants: a partition has at most one owner in a group; a response or marker is sent only after every record on which it is
 //! based was committed; while a shard is loading, requests wait, and then get "loading", never "no offset".
@@ -24,6 +24,7 @@ mod log_ends;
 mod messages;
 mod queued;
 mod queues;
+mod registry;
 mod restarts;
 mod restored;
 mod router;
@@ -42,6 +43,7 @@ pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
 pub use messages::{Marked, ShardCall, ShardReply};
 pub(crate) use queues::{Acquired, Queues};
 pub use queues::{LedLogs, QueueRead, read_for_queue};
+pub(crate) use registry::{Handled, Leadership, RegistryCall, RegistryError, SchemaRegistry};
 pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;

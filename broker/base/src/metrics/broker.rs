@@ -20,6 +20,7 @@ use super::process;
 use super::registry::Registry;
 use super::replication::ReplicationMetrics;
 use super::requests::RequestMetrics;
+use super::schemas::SchemaMetrics;
 use super::search::SearchMetrics;
 use super::security::SecurityMetrics;
 use super::store::StoreMetrics;
@@ -37,6 +38,7 @@ pub struct Metrics {
     pub connections: Arc<ConnectionMetrics>,
     pub http: Arc<HttpMetrics>,
     pub compaction: Arc<CompactionMetrics>,
+    pub schemas: Arc<SchemaMetrics>,
     pub search: Arc<SearchMetrics>,
     pub store: StoreMetrics,
     pub tiering: Arc<TieringMetrics>,
@@ -103,6 +105,7 @@ impl Metrics {
             connections: Arc::new(ConnectionMetrics::new(&registry)),
             http: Arc::new(HttpMetrics::new(&registry)),
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
+            schemas: Arc::new(SchemaMetrics::new(&registry)),
             search: Arc::new(SearchMetrics::new(&registry)),
             store: StoreMetrics::new(&registry),
             tiering: Arc::new(TieringMetrics::new(&registry)),

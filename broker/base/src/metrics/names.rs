@@ -364,6 +364,16 @@ metrics! {
     KEY_INDEX_FAILURES = Counter, "thalweg_key_index_failures_total", Count, ["directory"],
         "Failed attempts to build a key index; searches scan these records until a later attempt succeeds.";
 
+    // the schema registry
+    REGISTRY_VERSIONS = Gauge, "thalweg_registry_versions", Count, [],
+        "Versions of schemas, including the soft-deleted, once the leader of _schemas has loaded them; 0 on other brokers.";
+    REGISTRY_MEMORY_BYTES = Gauge, "thalweg_registry_memory_bytes", Bytes, [],
+        "The estimated memory of the schema registry, which takes nothing new at its limit.";
+    REGISTRY_CHANGES = Counter, "thalweg_registry_changes_total", Count, [],
+        "Confirmed registrations, deletions, and changes of levels and modes.";
+    REGISTRY_SKIPPED_RECORDS = Counter, "thalweg_registry_skipped_records_total", Count, [],
+        "Unknown or unreadable records in _schemas; each load counts them again.";
+
     // the store of tiered topics
     STORE_REQUEST_TIME = Histogram(RUN_TIMES), "thalweg_store_request_seconds", Seconds, ["operation"],
         "Time of a request to the store; each attempt counts.";

@@ -249,6 +249,27 @@ impl Partition {
         Ok(accepted)
     }
 
+    /// Appends a batch of the broker itself, which was decided on all records below `log_end`. Writes nothing and returns
+    /// false if the log ends elsewhere.
+    pub fn append_at(
+        self: &Arc<Self>,
+        log_end: Offset,
+        batch: &CheckedBatch,
+        leader_epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<bool, PartitionError> {
+        let (mut log, epoch) = self.lock_for_append(leader_epoch, true)?;
+        let open = self.open(&mut log)?;
+        if open.log_end() != log_end {
+            return Ok(false);
+        }
+        let outcome = open.append(batch, epoch, now).map_err(|error| self.append_failed(error))?;
+        assert!(matches!(outcome, AppendOutcome::Appended(_)), "a batch without a producer is new");
+        self.finish_append(log, epoch, None, Growth::Records(None))?;
+        self.count_produced(batch);
+        Ok(true)
+    }
+
     fn count_produced(&self, batch: &CheckedBatch) {
         let records = u64::try_from(batch.header().record_count).unwrap_or_default();
         self.traffic.produced(batch.bytes().len() as u64, records);

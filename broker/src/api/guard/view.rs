@@ -99,6 +99,11 @@ impl View {
         self.rights.allows(&self.image, operation, resource)
     }
 
+    /// Like [`allows`](Self::allows), but as if access were enforced.
+    pub(in crate::api) fn is_granted(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.rights.is_granted(&self.image, operation, resource)
+    }
+
     /// Whether an ACL denies the operation to the caller. Audits nothing.
     pub(in crate::api) fn denies(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.rights.denies(&self.image, operation, resource)

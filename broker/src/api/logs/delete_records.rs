@@ -187,7 +187,7 @@ fn delete(services: &Services, items: &[Item]) -> Vec<Attempt> {
 /// The partition, if a client may delete these records of it.
 fn check(services: &Services, item: &Item) -> Result<Arc<Partition>, Failure> {
     let partition = services.table.get(item.partition)?;
-    crate::api::refuse_internal(&partition, "deleted from")?;
+    crate::api::refuse_internal(services, &partition, "deleted from")?;
     if let Some(before) = item.before.filter(|before| *before < Offset::ZERO) {
         let message = format!(
             "{partition}: offset {before} is below 0; -1 deletes all below the high watermark"

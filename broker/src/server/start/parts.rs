@@ -14,7 +14,7 @@ use crate::api::{Pacer, SearchPool, Services};
 use crate::base::ReadPool;
 use crate::base::Tasks;
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image};
-use crate::coordinator::{Coordinator, CoordinatorOptions};
+use crate::coordinator::{Coordinator, CoordinatorOptions, SchemaRegistry};
 use crate::partition::{
     Compactor, CompactorHandle, CompactorOptions, Decompressor, KeyIndexer, KeyIndexerOptions,
     Maintenance, MaintenanceOptions, Recompression, Scrub, ScrubOptions, Table,
@@ -185,6 +185,13 @@ impl Parts {
             followers,
             queues: coordinator.queues(reads.clone(), &self.listening.config),
             groups: coordinator,
+            registry: SchemaRegistry::new(
+                reads.clone(),
+                Arc::clone(&self.listening.metrics.schemas),
+                Arc::clone(&self.listening.clock),
+                supervised(&self.listening.metrics),
+                self.listening.stop.clone(),
+            ),
             compactor,
             decompressor,
             recompression: Recompression::default(),

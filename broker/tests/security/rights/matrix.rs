@@ -12,7 +12,7 @@ use thalweg_protocol::native::{self, Api};
 
 use super::row::{Kind, Names, Refusal, Right, Row};
 use super::setup::{Setup, USER, allow};
-use super::{kafka_rows, native_rows, transaction_rows};
+use super::{kafka_rows, native_rows, registry, transaction_rows};
 
 pub const KINDS: [ResourceKind; 4] = [
     ResourceKind::Topic,
@@ -33,8 +33,9 @@ const ALTERNATIVE: &str = "the alternative";
 
 #[test]
 fn every_request_has_a_row() {
-    let rows =
-        [kafka_rows::all(), native_rows::all(), transaction_rows::all()].into_iter().flatten();
+    let rows = [kafka_rows::all(), native_rows::all(), transaction_rows::all(), registry::rows()]
+        .into_iter()
+        .flatten();
     let covered: Vec<Kind> = rows.map(|row| row.kind).chain(LOGIN).collect();
     let of_kafka = ApiKey::ALL.iter().copied().map(Kind::Kafka);
     let all = of_kafka.chain(Api::ALL.iter().copied().map(Kind::Native));
@@ -58,6 +59,12 @@ async fn native_requests_need_exactly_their_rights() {
 #[ignore = "slow: tries many cases"]
 async fn transactions_need_exactly_their_rights() {
     check_all(transaction_rows::all()).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tries many cases"]
+async fn registry_routes_need_exactly_their_rights() {
+    check_all(registry::rows()).await;
 }
 
 async fn check_all(rows: Vec<Row>) {
@@ -125,7 +132,8 @@ impl Check<'_> {
         };
         self.permitted("a prefix", self.row.needs.iter().map(prefixed).collect()).await;
         if self.row.or.is_some() {
-            self.permitted(ALTERNATIVE, self.exact(self.row.or.iter())).await;
+            let rights = self.row.or.iter().chain(self.row.needs.iter().skip(1));
+            self.permitted(ALTERNATIVE, self.exact(rights)).await;
         }
     }
 

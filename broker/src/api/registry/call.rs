@@ -1,0 +1,246 @@
+//! Handles one call of the schema registry. Each outcome has the form of an HTTP response.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use thalweg_protocol::native::{
+    CallRegistryRequest, CallRegistryResponse, RegistryLeader, SCHEMAS_TOPIC,
+};
+use thalweg_protocol::{
+    BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition,
+};
+use thalweg_registry::{Code, Error, Facts, Response, Step};
+use tokio::time::timeout;
+
+use super::rights::deciding_topic;
+use super::topic;
+use crate::api::audit::{AuditedChanges, Effect, Intent};
+use crate::api::superseded::refuse_doubted;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Hint, Permit, Resource, Services, Started, Verdict,
+    View, Wait, native_fields,
+};
+use crate::cluster::{Image, REGISTRY_SINCE, Topic};
+use crate::coordinator::{Handled, Leadership, RegistryCall, RegistryError};
+
+/// The memory of the registry, and the share of a memory limit that it may take instead.
+const MEMORY_BYTES_MAX: u64 = 256 * 1024 * 1024;
+const MEMORY_LIMIT_DIVISOR: u64 = 8;
+
+/// How long a call waits for the log of a partition that this broker has just been given.
+const OPENING_MAX: Duration = Duration::from_secs(1);
+
+const PARTITION: PartitionIndex = PartitionIndex::new(0);
+
+pub(crate) struct CallRegistry {
+    /// The response, if the path or the rule refuses the call.
+    call: Result<thalweg_registry::Call, Box<CallRegistryResponse>>,
+    body: Bytes,
+}
+
+impl From<CallRegistryRequest> for CallRegistry {
+    fn from(CallRegistryRequest { method, path, body }: CallRegistryRequest) -> Self {
+        let call = thalweg_registry::Call::parse(&method, &path);
+        Self { call: call.map_err(|error| Box::new(answered(error.into()))), body }
+    }
+}
+
+impl Call for CallRegistry {
+    type Response = CallRegistryResponse;
+
+    /// A deposed leader would call a new id unknown.
+    const WAIT: Wait<Self> = Wait::ForLeadership(|request, services| {
+        let image = services.metadata.image();
+        let topic = image.topic_named(SCHEMAS_TOPIC).filter(|_| request.call.is_ok());
+        topic.map(|topic| TopicPartition::new(topic.id, PARTITION)).into_iter().collect()
+    });
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<CallRegistryResponse> {
+        if let Some(need) = self.call.as_ref().ok().and_then(thalweg_registry::Call::need)
+            && let Some(view) = guard.view_to_check(need.operation)
+            && let Err(denial) =
+                view.require(need.operation, Resource::Topic(deciding_topic(&view, need)))
+        {
+            self.call = Err(Box::new(failed(denial, None)));
+        }
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        Checked { services, context, .. }: Checked<Self>,
+    ) -> Started<CallRegistryResponse> {
+        let call = match self.call {
+            Ok(call) => call,
+            Err(refusal) => return Started::Ready(Ok(*refusal)),
+        };
+        let view =
+            View::new(services.metadata.image(), Arc::clone(&context.rights), context.request);
+        let call = Arc::new(RegistryCall { call, body: self.body, caller: Box::new(view) });
+        Started::pending(async move {
+            // The rest of the time is for this response, which says more than the connection's timeout.
+            let result =
+                timeout(context.timeout / 10 * 9, respond(&services, &context, &call)).await;
+            Ok(match result.unwrap_or_else(|_elapsed| Err(timed_out())) {
+                Ok(response) => answered(response),
+                Err(failure) => {
+                    let leader = leader_address(&services, &context, failure.hint);
+                    failed(failure, leader)
+                }
+            })
+        })
+    }
+}
+
+async fn respond(
+    services: &Services,
+    context: &Context,
+    call: &Arc<RegistryCall>,
+) -> Result<Response, Failure> {
+    let mut images = services.metadata.subscribe();
+    loop {
+        let image = Arc::clone(&images.borrow_and_update());
+        if let Some(refusal) = absence(&image) {
+            return Ok(refusal.into());
+        }
+        if let Some(topic) = image.topic_named(SCHEMAS_TOPIC) {
+            return at_leader(services, context, call, &image, topic).await;
+        }
+        // Only a change that would succeed creates the topic.
+        let step =
+            services.registry.step(Arc::default(), call, facts_of_empty(services, &image)).await?;
+        match step {
+            Step::Respond(response) if topic::is_missing(services, context.timeout).await? => {
+                return Ok(response);
+            }
+            Step::Respond(_) => {}
+            Step::Replay(_) | Step::Append(_) => topic::create(services, context.timeout).await?,
+        }
+        let stopped = |_| Failure::new(ErrorCode::ShuttingDown, "the broker is stopping");
+        images.changed().await.map_err(stopped)?;
+    }
+}
+
+/// The reason why this cluster has no registry of its own.
+fn absence(image: &Image) -> Option<Error> {
+    let version = image.metadata_version();
+    let message = if version < REGISTRY_SINCE {
+        format!(
+            "the schema registry needs metadata version {REGISTRY_SINCE}, but the cluster has version {version}: once all \
+             brokers run this release, raise it with `thalweg cluster upgrade`"
+        )
+    } else if image.topic_named(SCHEMAS_TOPIC).is_some_and(|topic| !topic.is_registry()) {
+        "the topic _schemas belongs to another schema registry; to take it over, stop that registry, and run \
+         `thalweg topic alter _schemas --config schema.registry=true`"
+            .to_owned()
+    } else {
+        return None;
+    };
+    Some(Code::NotPermitted.because(message))
+}
+
+async fn at_leader(
+    services: &Services,
+    context: &Context,
+    call: &Arc<RegistryCall>,
+    image: &Image,
+    topic: &Topic,
+) -> Result<Response, Failure> {
+    let entry = topic.partition(PARTITION).expect("every topic has a partition");
+    let (at, epoch, table) =
+        (TopicPartition::new(topic.id, PARTITION), entry.leader_epoch, &services.table);
+    if entry.leader == BrokerId::NONE {
+        let message = "_schemas has no leader; `thalweg cluster check` says why";
+        return Err(Failure::new(ErrorCode::LeaderNotAvailable, message));
+    }
+    if entry.leader != table.me() {
+        let message = format!("broker {} leads _schemas", entry.leader);
+        return Err(
+            Failure::new(ErrorCode::NotLeader, message).with(Hint::Leader(entry.leader, epoch))
+        );
+    }
+    if !table.is_served(at, epoch) {
+        // Without the log, the next lines fail with the cause.
+        drop(timeout(OPENING_MAX, table.wait_until_led(at, epoch, |_| {})).await);
+    }
+    refuse_doubted(table, at)?;
+    let partition = table.get(at)?;
+    // The facts of the image must be those of the epoch.
+    partition.check_leads(epoch)?;
+    let facts = Facts {
+        topic: topic.id,
+        unclean_epoch: entry.unclean_epoch,
+        is_mirror: topic.is_mirror(),
+        batch_bytes_max: partition.settings().batch_bytes_max,
+        ..facts_of_empty(services, image)
+    };
+    let appended =
+        match services.registry.call(Leadership { partition, epoch }, call, facts).await? {
+            Handled::Responded(response) => return Ok(response),
+            Handled::Appended(appended) => appended,
+        };
+    let resource = Resource::Topic(appended.change.topic.as_deref().unwrap_or(SCHEMAS_TOPIC));
+    let intent = Intent::new(call.call.operation(), resource, appended.change.summary.clone());
+    let mut audited = AuditedChanges::begin(context, false, [intent]);
+    let response = appended.confirmed().await?;
+    audited.conclude([Effect::Stored]);
+    Ok(response)
+}
+
+/// The facts of a topic that is yet to be created.
+fn facts_of_empty(services: &Services, image: &Image) -> Facts {
+    let share = services.config.memory_limit.map(|limit| limit.bytes() / MEMORY_LIMIT_DIVISOR);
+    let bytes_max = share.unwrap_or(u64::MAX).min(MEMORY_BYTES_MAX);
+    Facts {
+        cluster: image.cluster(),
+        topic: TopicId::NONE,
+        log_end: Offset::ZERO,
+        unclean_epoch: LeaderEpoch::UNCHECKED,
+        is_mirror: false,
+        batch_bytes_max: topic::BATCH_BYTES_MAX,
+        bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX),
+    }
+}
+
+fn leader_address(services: &Services, context: &Context, hint: Hint) -> Option<RegistryLeader> {
+    let Hint::Leader(leader, _) = hint else { return None };
+    let image = services.metadata.image();
+    let endpoint = image.broker(leader)?.endpoint(&context.listener)?;
+    Some(RegistryLeader { host: endpoint.host.clone(), port: endpoint.port })
+}
+
+fn timed_out() -> Failure {
+    let message = "the registry has not finished in time, and a change may still take effect; repeat the call";
+    Failure::new(ErrorCode::TimedOut, message)
+}
+
+fn answered(Response { status, body }: Response) -> CallRegistryResponse {
+    CallRegistryResponse { status, body, error: None, leader: None }
+}
+
+fn failed(failure: Failure, leader: Option<RegistryLeader>) -> CallRegistryResponse {
+    let code = match failure.code {
+        ErrorCode::NotAuthorized => Code::Forbidden,
+        ErrorCode::TimedOut | ErrorCode::OutcomeUnknown => Code::TimedOut,
+        ErrorCode::NotLeader
+        | ErrorCode::LeaderNotAvailable
+        | ErrorCode::FencedLeaderEpoch
+        | ErrorCode::UnknownLeaderEpoch
+        | ErrorCode::UnknownTopic
+        | ErrorCode::NotController
+        | ErrorCode::ShuttingDown => Code::NoLeader,
+        _ => Code::LogFailed,
+    };
+    let Response { status, body } = code.because(failure.message.as_str()).into();
+    CallRegistryResponse { status, body, error: Some(native_fields::error(failure)), leader }
+}
+
+impl From<RegistryError> for Failure {
+    fn from(error: RegistryError) -> Self {
+        match error {
+            RegistryError::Partition(error) => error.into(),
+            other => Self::new(other.code(), other.to_string()),
+        }
+    }
+}

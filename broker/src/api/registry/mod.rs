@@ -1,0 +1,7 @@
+//! The calls of the schema registry: their rights, and their way to the leader of `_schemas`.
+
+mod call;
+mod rights;
+mod topic;
+
+pub(crate) use call::CallRegistry;

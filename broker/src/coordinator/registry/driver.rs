@@ -1,0 +1,153 @@
+//! Runs the calls of the registry on the threads that suit them, and appends their changes one after the other.
+
+use std::sync::{Arc, Mutex, Weak};
+
+use bytes::Bytes;
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression, NO_HEADERS};
+use thalweg_registry::{Call, Caller, Change, Cost, Facts, Registry, Response, Step, handle};
+use thalweg_schema_formats::on_compiler_thread;
+use thalweg_storage::CheckedBatch;
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
+
+use super::error::RegistryError;
+use super::led::{Leadership, Led};
+use crate::base::{Clock, ReadPool, Tasks};
+use crate::metrics::SchemaMetrics;
+
+/// The schema registry of one broker. The limits of connections bound the number of waiting calls.
+pub(crate) struct SchemaRegistry {
+    /// The task that follows the log owns the state.
+    led: Mutex<Weak<Led>>,
+    /// Held by the one call that parses.
+    compiler: Arc<tokio::sync::Mutex<()>>,
+    /// Held by the call whose change is next, so that no stream of other changes keeps outdating its decision.
+    turn: tokio::sync::Mutex<()>,
+    reads: ReadPool,
+    metrics: Arc<SchemaMetrics>,
+    clock: Arc<dyn Clock>,
+    tasks: Tasks,
+    stop: CancellationToken,
+}
+
+pub(crate) struct RegistryCall {
+    pub(crate) call: Call,
+    pub(crate) body: Bytes,
+    pub(crate) caller: Box<dyn Caller + Send + Sync>,
+}
+
+pub(crate) enum Handled {
+    Responded(Response),
+    Appended(AppendedChange),
+}
+
+/// A change in the log, which may still be lost.
+pub(crate) struct AppendedChange {
+    pub(crate) change: Change,
+    led: Arc<Led>,
+}
+
+impl SchemaRegistry {
+    pub(crate) fn new(
+        reads: ReadPool,
+        metrics: Arc<SchemaMetrics>,
+        clock: Arc<dyn Clock>,
+        tasks: Tasks,
+        stop: CancellationToken,
+    ) -> Self {
+        let (led, compiler, turn) = Default::default();
+        Self { led, compiler, turn, reads, metrics, clock, tasks, stop }
+    }
+
+    /// Handles a call at the leader. The caller has to set a deadline, and may drop the future at any time.
+    pub(crate) async fn call(
+        &self,
+        leadership: Leadership,
+        call: &Arc<RegistryCall>,
+        facts: Facts,
+    ) -> Result<Handled, RegistryError> {
+        let (led, mut turn) = (self.led(leadership), None);
+        loop {
+            let registry = led.until(Some).await?;
+            let log_end = led.leadership.partition.reader().log_end();
+            let step = self.step(registry, call, Facts { log_end, ..facts }).await?;
+            if turn.is_none() && !matches!(step, Step::Respond(_)) {
+                turn = Some(self.turn.lock().await);
+            }
+            match step {
+                Step::Respond(response) => return Ok(Handled::Responded(response)),
+                Step::Append(change) if self.append(&led.leadership, &change)? => {
+                    return Ok(Handled::Appended(AppendedChange { change, led }));
+                }
+                Step::Append(_) | Step::Replay(_) => {
+                    // Later than the end that the step has seen, if other calls had their turn meanwhile.
+                    let log_end = led.leadership.partition.reader().log_end();
+                    led.until(|registry| (registry.end() >= log_end).then_some(())).await?;
+                }
+            }
+        }
+    }
+
+    /// Runs the state machine.
+    pub(crate) async fn step(
+        &self,
+        registry: Arc<Registry>,
+        call: &Arc<RegistryCall>,
+        facts: Facts,
+    ) -> Result<Step, RegistryError> {
+        let (cost, call) = (call.call.cost(), Arc::clone(call));
+        let step = move || handle(&registry, &call.call, &call.body, &facts, &*call.caller);
+        match cost {
+            Cost::Brief => Ok(step()),
+            Cost::Scanning => Ok(self.reads.run(step).await),
+            Cost::Parsing => {
+                // The job goes on when its call is dropped, so it holds the lock itself.
+                let alone = Arc::clone(&self.compiler).lock_owned().await;
+                let job = move || {
+                    let step = step();
+                    drop(alone);
+                    step
+                };
+                on_compiler_thread(job).await.map_err(RegistryError::Compiler)
+            }
+        }
+    }
+
+    fn led(&self, leadership: Leadership) -> Arc<Led> {
+        let mut known = self.led.locked();
+        if let Some(led) = known.upgrade().filter(|led| led.leadership.is(&leadership)) {
+            return led;
+        }
+        let led = Arc::new(Led::new(leadership, self.reads.clone(), Arc::clone(&self.metrics)));
+        *known = Arc::downgrade(&led);
+        let (owned, stop) = (Arc::clone(&led), self.stop.clone());
+        let following = async move { stop.run_until_cancelled(owned.follow()).await };
+        self.tasks.spawn("schema registry", &Handle::current(), following);
+        led
+    }
+
+    /// Returns false if the log has grown since the decision.
+    fn append(&self, leadership: &Leadership, change: &Change) -> Result<bool, RegistryError> {
+        let (now, mut builder) =
+            (self.clock.wall(), BatchBuilder::new(Compression::None, usize::MAX));
+        for record in &change.records {
+            let added =
+                builder.try_append(now, Some(&record.key), record.value.as_deref(), NO_HEADERS);
+            added.expect("the records of a change fit into one batch");
+        }
+        let bytes = builder.build_unsequenced();
+        let header = BatchHeader::decode(&bytes).expect("the batch was just built");
+        let Leadership { partition, epoch } = leadership;
+        Ok(partition.append_at(change.log_end, &CheckedBatch::new(header, bytes), *epoch, now)?)
+    }
+}
+
+impl AppendedChange {
+    /// Waits for the commit. After an error the change may still take effect.
+    pub(crate) async fn confirmed(&self) -> Result<Response, RegistryError> {
+        let response = self.led.until(|registry| self.change.confirmation(&registry)).await?;
+        self.led.metrics.changes.increment(1);
+        Ok(response)
+    }
+}

@@ -1,0 +1,21 @@
+//! Translates the calls of the schema registry.
+
+use thalweg_protocol::native::{CallRegistryRequest, CallRegistryResponse};
+
+use super::request::{Decoded, RequestContext, Translate};
+use crate::api::registry::CallRegistry;
+use crate::frontend::Reply;
+
+impl Translate for CallRegistryRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        if Self::may_change(&self.method, &self.path) {
+            context.change(CallRegistry::from(self), reply)
+        } else {
+            context.read(CallRegistry::from(self), reply)
+        }
+    }
+}
+
+fn reply(response: CallRegistryResponse) -> Reply<CallRegistryResponse> {
+    Reply::new(response.error.iter().map(|error| error.code).collect(), response)
+}
