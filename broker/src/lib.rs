@@ -25,8 +25,8 @@ pub use thalweg_partition as partition;
 
 pub use api::AppendQueue;
 pub use server::{
-    Broker, CopiedMetadata, HttpApi, HttpCaller, HttpRefusal, HttpRoutes, HttpUser, NewCluster,
-    RecoverError, Restoration, RestoreError, RestoredLog, RestoringLog, Retirement, SecretError,
-    StartError, StoppedBroker, TlsError,
+    Broker, CopiedMetadata, HttpApi, HttpCaller, HttpPort, HttpRefusal, HttpRoutes, HttpUser,
+    NewCluster, RecoverError, Restoration, RestoreError, RestoredLog, RestoringLog, Retirement,
+    SecretError, StartError, StoppedBroker, TlsError,
 };
 pub use transport::PeerError;

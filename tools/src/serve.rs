@@ -84,7 +84,8 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
 
-    /// The registry with whose schemas the console and the HTTP API decode Avro, Protobuf and JSON Schema records
+    /// The registry with whose schemas the console and the HTTP API decode Avro, Protobuf and JSON Schema records, or
+    /// off (default: the cluster's own registry)
     #[arg(long, value_name = "URL")]
     schema_registry: Option<String>,
 
@@ -171,6 +172,7 @@ impl ServeArgs {
             broker: id.map(BrokerId::get),
             listen,
             http: broker.http_address(),
+            registry: broker.registry_address(),
             console: web.clone().ok(),
             console_line: web.unwrap_or_else(|reason| format!("off: {reason}")),
             data_dirs,
@@ -215,7 +217,7 @@ impl ServeArgs {
             if let Some(folder) = self.secure_folder()? {
                 secure::prepare(&folder, &config)?;
             }
-            let decoder = RegistryArgs::of(&config).decoder()?;
+            let decoder = RegistryArgs::of(&config).named_decoder()?;
             let routes = |api: HttpApi| {
                 web::routes(&config, &api, decoder.clone()).map_err(Failure::into_text)
             };
@@ -342,6 +344,9 @@ struct Ready {
     broker: Option<i32>,
     listen: Vec<SocketAddr>,
     http: Option<SocketAddr>,
+    /// The address of `schema_registry.listen`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    registry: Option<SocketAddr>,
     /// The URL of the console, if it is served.
     console: Option<String>,
     data_dirs: Vec<PathBuf>,
@@ -390,20 +395,23 @@ impl Ready {
         let listen = listed.join(", ");
         let scheme = if self.has_tls { "https" } else { "http" };
         let http = self.http.map_or("off".to_owned(), |at| format!("{scheme}://{at}/metrics"));
+        let registry = self.registry.map(|at| format!("{scheme}://{at}"));
         if format == LogFormat::Json {
             tracing::info!(
                 broker = self.broker,
                 listen,
                 console = self.console.as_deref(),
                 metrics = http,
+                registry,
                 "ready"
             );
             return;
         }
+        let registry = registry.map(|url| format!("\n  schemas  {url}")).unwrap_or_default();
         let folders: Vec<String> =
             self.data_dirs.iter().map(|dir| dir.display().to_string()).collect();
         console.note(&format!(
-            "thalweg {}, broker {}, listens on {listen}{}\n  data     {}\n  console  {}\n  metrics  {http}\n  \
+            "thalweg {}, broker {}, listens on {listen}{}\n  data     {}\n  console  {}\n  metrics  {http}{registry}\n  \
              cluster  {}\n  add one  {}{}\n  stop with Ctrl-C",
             env!("RELEASE"),
             self.broker.unwrap_or_default(),

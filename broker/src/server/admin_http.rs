@@ -1,5 +1,7 @@
 //! Serves `/healthz`, `/readyz`, `/can-stop` and `/metrics` over HTTP, and passes other paths to the HTTP API.
 //!
+//! The port of `schema_registry.listen` passes all paths on.
+//!
 //! Owns one socket, by default on the loopback address. Its own paths change nothing, and everybody who can reach the
 //! address may see their data, unless `access.mode` demands a login. Limits connections, their idle time and concurrent
 //! renderings, so that clients cannot exhaust the broker.
@@ -11,6 +13,7 @@ mod can_stop;
 mod encryption;
 mod guarded;
 mod permits;
+mod registry_errors;
 mod rendering;
 
 use std::fmt::Write;
@@ -35,7 +38,9 @@ use self::api::{Api, pass_to_api};
 pub use self::caller::{HttpCaller, HttpUser};
 use self::encryption::require_tls;
 use self::guarded::{Guarded, HttpPeer, protect_slot};
+use self::registry_errors::as_registry_errors;
 use self::rendering::Rendering;
+use super::http_api::HttpPort;
 use super::listener_context::ClientService;
 use super::tls::TlsAcceptor;
 pub(super) use crate::base::Readiness;
@@ -55,6 +60,7 @@ pub(super) struct Sources {
     pub(super) api: Option<Router>,
     /// The setting that keeps these routes from being served.
     pub(super) api_refusal: Option<String>,
+    pub(super) port: HttpPort,
 }
 
 impl Sources {
@@ -70,6 +76,7 @@ impl Sources {
             rendering: Rendering::default(),
             api: None,
             api_refusal: None,
+            port: HttpPort::Main,
         }
     }
 }
@@ -117,8 +124,11 @@ fn router(mut sources: Sources, tls: TlsMode, access: Arc<HttpAccess>) -> Router
         let _ = writeln!(unknown, "the HTTP API and the console are not served: {reason}");
     }
     let metrics = Arc::clone(&sources.metrics.http);
-    let api =
-        sources.api.take().map(|it| Arc::new(Api::new(it, paths, Arc::clone(&access), metrics)));
+    let own_paths = if sources.port == HttpPort::Main { paths.to_vec() } else { Vec::new() };
+    let api = sources
+        .api
+        .take()
+        .map(|it| Arc::new(Api::new(it, own_paths, Arc::clone(&access), metrics)));
     routes
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler))
@@ -127,6 +137,7 @@ fn router(mut sources: Sources, tls: TlsMode, access: Arc<HttpAccess>) -> Router
         .layer(middleware::from_fn(protect_slot))
         .layer(middleware::from_fn_with_state(api, pass_to_api))
         .layer(middleware::from_fn_with_state(tls, require_tls))
+        .layer(middleware::from_fn_with_state(sources.port, as_registry_errors))
         .with_state(Arc::new(sources))
 }
 

@@ -17,6 +17,15 @@ use crate::auth::ConsoleClient;
 use crate::cluster::Endpoint;
 use crate::config::{AccessMode, Address};
 
+/// A port that serves HTTP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HttpPort {
+    /// `http_address`.
+    Main,
+    /// `schema_registry.listen`, which has only the routes of the schema registry.
+    Registry,
+}
+
 /// Connects clients in this process to the brokers of the cluster. Cheap to clone.
 #[derive(Clone)]
 pub struct HttpApi {
@@ -24,9 +33,15 @@ pub struct HttpApi {
     pub(super) listener: Arc<ListenerContext>,
     pub(super) links: Arc<PeerLinks>,
     pub(super) advertised: Arc<[Address]>,
+    pub(super) port: HttpPort,
 }
 
 impl HttpApi {
+    /// The port whose routes are wanted.
+    pub const fn port(&self) -> HttpPort {
+        self.port
+    }
+
     /// The advertised addresses of this broker's listeners, in the order of the configuration.
     pub fn advertised(&self) -> &[Address] {
         &self.advertised

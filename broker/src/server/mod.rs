@@ -24,7 +24,7 @@ mod stop;
 mod tls;
 
 pub use admin_http::{HttpCaller, HttpRefusal, HttpUser};
-pub use http_api::HttpApi;
+pub use http_api::{HttpApi, HttpPort};
 pub use offline::recover::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
 pub use offline::restore::{Restoration, RestoreError, RestoredLog, RestoringLog};
 pub use peers::SecretError;

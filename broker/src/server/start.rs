@@ -68,6 +68,7 @@ pub struct Broker {
     pub(super) membership: Option<Membership>,
     pub(super) checker: Arc<ClusterChecker>,
     pub(super) http_address: Option<SocketAddr>,
+    pub(super) registry_address: Option<SocketAddr>,
     pub(super) readiness: Readiness,
     pub(super) audit: Audit,
     pub(super) stop: CancellationToken,
@@ -184,6 +185,7 @@ impl Broker {
         Ok(Self {
             addresses: listening.sockets.iter().map(|(_, address)| *address).collect(),
             http_address: listening.http_address,
+            registry_address: listening.registry_address,
             stop_delay: listening.config.stop_delay_ms.duration(),
             drain_max: listening.config.drain_ms_max.duration(),
             table,
@@ -216,6 +218,11 @@ impl Broker {
     /// The address for metrics and health.
     pub const fn http_address(&self) -> Option<SocketAddr> {
         self.http_address
+    }
+
+    /// The address of the schema registry's own port.
+    pub const fn registry_address(&self) -> Option<SocketAddr> {
+        self.registry_address
     }
 
     /// This broker's id and its current view of the cluster, or `None` once it has stopped.

@@ -12,7 +12,7 @@ use axum::middleware::map_request;
 use futures_util::future::BoxFuture;
 use thalweg_broker::auth::HttpCredentials;
 use thalweg_broker::config::{AccessMode, Address, BrokerConfig, HttpApiMode, TlsMode};
-use thalweg_broker::{HttpApi, HttpCaller, HttpRefusal};
+use thalweg_broker::{HttpApi, HttpCaller, HttpPort, HttpRefusal};
 use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::ScramHash;
@@ -27,30 +27,36 @@ const API_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) fn routes(
     config: &BrokerConfig,
     api: &HttpApi,
-    decoder: Decoder,
+    decoder: Option<Decoder>,
 ) -> Result<Router, Failure> {
     let clients = Arc::new(Clients {
         anonymous: client(config, api, false),
         logged_in: client(config, api, true),
         admin_password_file: config.access.admin_password_file.clone(),
     });
+    // The registry's own port is for producers on other machines, whatever `http_api` says.
+    let mode = if api.port() == HttpPort::Registry { HttpApiMode::Write } else { config.http_api };
     let options = Options {
         access: match config.access.mode() {
             AccessMode::Open => Access::Open(clients.anonymous.clone()),
             AccessMode::Report | AccessMode::Enforce => Access::Logins,
         },
         provider: provider::of(&config.oidc, api),
-        read_only: (config.http_api == HttpApiMode::Read)
+        read_only: (mode == HttpApiMode::Read)
             .then_some("set the broker's http_api to \"write\" to allow them"),
-        is_local: config.http_api == HttpApiMode::Local,
-        hosts: hosts(config, api),
+        is_local: mode == HttpApiMode::Local,
+        hosts: hosts(config, api, mode),
         origins: config.http_origins.iter().map(|origin| origin.0.clone()).collect(),
         commands: commands::options(config, api),
         decoder,
         stopping: api.stopping(),
     };
     let describe = move |request: Request| std::future::ready(with_connection(request, &clients));
-    Ok(thalweg_web::router(options)?.layer(map_request(describe)))
+    let router = match api.port() {
+        HttpPort::Main => thalweg_web::router(options)?,
+        HttpPort::Registry => thalweg_web::registry_router(options)?,
+    };
+    Ok(router.layer(map_request(describe)))
 }
 
 /// The options of the clients of all callers.
@@ -73,9 +79,10 @@ fn client(config: &BrokerConfig, api: &HttpApi, logs_in: bool) -> ClientBuilder 
 }
 
 /// The names that the operator has given to this broker.
-fn hosts(config: &BrokerConfig, api: &HttpApi) -> Vec<String> {
-    let own = api.advertised().iter().chain(&config.http_address);
-    let own = own.filter(|_| config.http_api != HttpApiMode::Local).map(|it| it.host.clone());
+fn hosts(config: &BrokerConfig, api: &HttpApi, mode: HttpApiMode) -> Vec<String> {
+    let own =
+        api.advertised().iter().chain(&config.http_address).chain(&config.schema_registry.listen);
+    let own = own.filter(|_| mode != HttpApiMode::Local).map(|it| it.host.clone());
     config.http_hosts.iter().map(|host| host.0.clone()).chain(own).collect()
 }
 

@@ -12,6 +12,7 @@ use crate::caller::Caller;
 use crate::error::HttpError;
 use crate::extract::is_set;
 use crate::options::Connection;
+use crate::registry::RegistryTarget;
 use crate::web::Web;
 
 /// The effect of a route on the cluster.
@@ -23,6 +24,8 @@ pub(crate) enum Effect {
     Changes,
     /// Only if this parameter of the query is true.
     ChangesIf(&'static str),
+    /// As the call of the schema registry says.
+    OfRegistry,
 }
 
 pub(crate) async fn guard_changes(
@@ -33,6 +36,7 @@ pub(crate) async fn guard_changes(
     let is_change = match effect {
         Effect::None => false,
         Effect::Publishes | Effect::Changes => true,
+        Effect::OfRegistry => request.extensions().get().is_none_or(RegistryTarget::may_change),
         Effect::ChangesIf(parameter) => {
             is_set(request.uri().query().unwrap_or_default(), parameter)
         }

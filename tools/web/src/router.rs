@@ -7,18 +7,20 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::routing::{MethodRouter, any};
 use bytes::Bytes;
 use thalweg_operations::Failure;
 
 use crate::caller::Visitor;
-use crate::changes::guard_changes;
+use crate::changes::{Effect, guard_changes};
 use crate::credentials::Credentials;
 use crate::error::HttpError;
 use crate::options::{Access, Options};
 use crate::origin::ListedOrigin;
+use crate::registry::{REGISTRY_PREFIX, RegistryTarget};
 use crate::route::{API_PREFIX, Route};
 use crate::web::Web;
-use crate::{api, link, openapi, origin, pages};
+use crate::{api, link, openapi, origin, pages, registry};
 
 const LOGIN_PATH: &str = "/login";
 
@@ -35,8 +37,21 @@ pub fn router(options: Options) -> Result<Router, Failure> {
         router.route(route.path, route.handler.route_layer(guard))
     };
     let router = routes.into_iter().fold(Router::new(), add);
+    let paths = ["", "/", "/{*path}"].map(|rest| format!("{REGISTRY_PREFIX}{rest}"));
+    let router = paths.iter().fold(router, |router, path| router.route(path, registry_route(&web)));
     let router = router.fallback(unknown_path).method_not_allowed_fallback(unknown_method);
-    Ok(router.layer(from_fn_with_state(web.clone(), serve)).with_state(web))
+    Ok(router.layer(from_fn_with_state((web.clone(), REGISTRY_PREFIX), serve)).with_state(web))
+}
+
+/// Like [`router`], with only the schema registry, at its root.
+pub fn registry_router(options: Options) -> Result<Router, Failure> {
+    let web = Web::start(options)?;
+    let router = Router::new().fallback(registry_route(&web));
+    Ok(router.layer(from_fn_with_state((web.clone(), ""), serve)).with_state(web))
+}
+
+fn registry_route(web: &Web) -> MethodRouter<Web> {
+    any(registry::call).layer(from_fn_with_state((web.clone(), Effect::OfRegistry), guard_changes))
 }
 
 fn document_route(routes: &[Route]) -> Route {
@@ -58,8 +73,15 @@ async fn unknown_method(method: Method, uri: Uri) -> HttpError {
     HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", message)
 }
 
-async fn serve(State(web): State<Web>, request: Request, next: Next) -> Response {
+async fn serve(
+    State((web, registry_prefix)): State<(Web, &'static str)>,
+    request: Request,
+    next: Next,
+) -> Response {
     let (mut parts, body) = request.into_parts();
+    if let Some(target) = RegistryTarget::of(&parts.method, &parts.uri, registry_prefix) {
+        parts.extensions.insert(target);
+    }
     let listed = ListedOrigin::of(&parts, web.options());
     if listed.is_some() {
         // A browser adds the console's cookie even to the requests of a page on another port.
@@ -99,6 +121,8 @@ async fn trade_token(token: String, request: &Parts, web: &Web) -> Result<Respon
 /// The reader of a response, who determines the form of an error.
 enum Audience {
     Program,
+    /// A client of the schema registry.
+    RegistryClient,
     /// A script in a browser. A challenge would make the browser ask for a password.
     Script,
     /// A person who has opened this page, or has sent a form if there is no page.
@@ -110,7 +134,9 @@ impl Audience {
         let accept =
             request.headers.get(ACCEPT).and_then(|it| it.to_str().ok()).unwrap_or_default();
         let wants_data = accept.contains("json") || accept.contains("text/event-stream");
-        if !wants_data && !request.uri.path().starts_with(API_PREFIX) {
+        if request.extensions.get::<RegistryTarget>().is_some() {
+            Self::RegistryClient
+        } else if !wants_data && !request.uri.path().starts_with(API_PREFIX) {
             Self::Person((request.method == Method::GET).then(|| request.uri.clone()))
         } else if request.headers.contains_key("sec-fetch-site")
             || request.headers.contains_key("referer")
@@ -124,14 +150,17 @@ impl Audience {
     fn present(self, mut response: Response, web: &Web) -> Response {
         let Some(error) = response.extensions_mut().remove::<HttpError>() else { return response };
         let needs_login = error.status == StatusCode::UNAUTHORIZED && web.has_logins();
+        if matches!(self, Self::RegistryClient) {
+            response = registry::present(&error);
+        }
         match self {
-            Self::Program if needs_login => {
+            Self::Program | Self::RegistryClient if needs_login => {
                 let challenge =
                     HeaderValue::from_static(r#"Basic realm="thalweg", charset="UTF-8""#);
                 response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
                 response
             }
-            Self::Program | Self::Script => response,
+            Self::Program | Self::RegistryClient | Self::Script => response,
             Self::Person(page) if needs_login => {
                 let next =
                     page.as_ref().and_then(Uri::path_and_query).map_or("/", |it| it.as_str());

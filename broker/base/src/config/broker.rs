@@ -147,7 +147,7 @@ settings! {
         groups: GroupsConfig,
         /// Transactions and the ids of their producers.
         transactions: TransactionsConfig,
-        /// The registry with whose schemas the HTTP API and the console decode records.
+        /// The port of the built-in schema registry, and another registry to decode records with.
         schema_registry: SchemaRegistryConfig,
         /// Log level and format.
         log: LogConfig,

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use super::listener::Address;
 use super::security::{Text, words};
 use super::setting::{Allowed, settings};
 
@@ -20,9 +21,13 @@ words! {
 }
 
 settings! {
-    /// The registry with whose schemas the HTTP API and the console decode records.
+    /// The port of the built-in schema registry, and another registry to decode records with.
     pub struct SchemaRegistryConfig in "schema_registry" {
-        /// The address of a registry with Confluent's API. Not set: records with a schema are shown as bytes.
+        /// A port that serves only the built-in registry, at its root and whatever `http_api` says. It follows `tls.mode` and
+        /// `access.mode`. The HTTP port serves the same below /registry.
+        listen: Option<Address> = None, Allowed::Form("HOST:PORT such as \"0.0.0.0:8081\", or \"off\"");
+        /// The address of another registry with Confluent's API, with whose schemas the HTTP API and the console decode
+        /// records. Not set: the built-in registry.
         url: Option<Text> = None, Allowed::Form("a URL such as \"http://registry.example:8081\"");
         /// The file with the login at the registry: USER:PASSWORD, or a bearer token.
         login_file: Option<PathBuf> = None, FILE;

@@ -58,14 +58,26 @@ impl BrokerConfig {
             HttpApiMode::Read => "read",
             HttpApiMode::Write => "read, write and delete",
         };
-        let is_open =
-            self.access.mode() != AccessMode::Enforce && self.tls.mode() != TlsMode::Mutual;
-        is_open.then(|| {
+        self.is_http_open().then(|| {
             format!(
                 "http_api is \"{}\", and access is not enforced: everybody who can reach {address} may {rights} all data",
                 self.http_api
             )
         })
+    }
+
+    fn registry_warning(&self) -> Option<String> {
+        let address = self.schema_registry.listen.as_ref().filter(|it| !it.is_loopback())?;
+        self.is_http_open().then(|| {
+            format!(
+                "schema_registry.listen is set, and access is not enforced: everybody who can reach {address} may change \
+                 and delete all schemas"
+            )
+        })
+    }
+
+    fn is_http_open(&self) -> bool {
+        self.access.mode() != AccessMode::Enforce && self.tls.mode() != TlsMode::Mutual
     }
 
     fn logins_with(&self, own: Option<Logins>) -> Logins {
@@ -227,6 +239,7 @@ impl BrokerConfig {
             }
         }
         warnings.extend(self.http_api_warning());
+        warnings.extend(self.registry_warning());
         let has_admin =
             self.access.admin_password_file.is_some() || !self.access.super_users.is_empty();
         if mode != AccessMode::Open && !has_admin {

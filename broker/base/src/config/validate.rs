@@ -127,6 +127,16 @@ fn listeners(config: &BrokerConfig, wrong: &mut Vec<String>) {
     {
         wrong.push(format!("http_address: {http} is already the address of a listener"));
     }
+    let mut others =
+        config.http_address.iter().chain(config.listeners.iter().map(|it| &it.address));
+    if let Some(listen) = &config.schema_registry.listen
+        && listen.port != 0
+        && others.any(|address| address == listen)
+    {
+        wrong.push(format!(
+            "schema_registry.listen: {listen} is already the address of a listener, or http_address"
+        ));
+    }
     for host in config.http_hosts.iter().filter(|host| host.contains([':', '/', '*', ' '])) {
         wrong.push(format!(
             "http_hosts: {:?} is not a host name; give the name without scheme, port or wildcard",

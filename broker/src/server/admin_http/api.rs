@@ -24,7 +24,7 @@ use crate::metrics::{HttpMetrics, UnderWay};
 pub(super) struct Api {
     routes: MethodRouter,
     /// The paths that the broker serves itself.
-    own_paths: [&'static str; 4],
+    own_paths: Vec<&'static str>,
     access: Arc<HttpAccess>,
     permits: Arc<Permits>,
     metrics: Arc<HttpMetrics>,
@@ -33,7 +33,7 @@ pub(super) struct Api {
 impl Api {
     pub(super) fn new(
         routes: Router,
-        own_paths: [&'static str; 4],
+        own_paths: Vec<&'static str>,
         access: Arc<HttpAccess>,
         metrics: Arc<HttpMetrics>,
     ) -> Self {

@@ -1,5 +1,7 @@
-//! Opens the HTTP port, with the routes of the HTTP API and the console if the settings allow them.
+//! Opens the HTTP port, with the routes of the HTTP API and the console if the settings allow them, and the port of the
+//! schema registry.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
@@ -9,48 +11,70 @@ use super::error::StartError;
 use super::listening::Listening;
 use super::sockets::bind_one;
 use super::supervision::supervised;
-use crate::config::Protocol;
+use crate::config::{Address, Protocol};
 use crate::server::admin_http::{self, HttpAccess, Sources};
-use crate::server::http_api::HttpApi;
+use crate::server::http_api::{HttpApi, HttpPort};
 use crate::server::listener_context::ListenerContext;
 use crate::server::login_policy::LoginPolicy;
 use crate::server::peers::PeerLinks;
 
-/// Makes the routes of the HTTP API and the console, or says why it cannot. Called on the runtime that serves them.
+/// Makes the routes of a [port](HttpApi::port), or says why it cannot. Called on the runtime that serves them.
 pub type HttpRoutes<'a> = &'a dyn Fn(HttpApi) -> Result<Router, String>;
 
 impl Listening {
-    /// Does nothing if the configuration has no address.
+    /// Opens the ports for which the configuration has an address. The registry's port needs `routes`.
     pub(super) fn serve_http(
         &mut self,
         routes: Option<HttpRoutes<'_>>,
         listeners: &[ListenerContext],
         links: &Arc<PeerLinks>,
     ) -> Result<(), StartError> {
-        let Some(address) = &self.config.http_address else { return Ok(()) };
-        let api_refusal = self.config.http_api_refusal();
-        let routes = routes.filter(|_| api_refusal.is_none()).zip(listeners.first());
-        let own_runtime = routes.map(|_| runtime()).transpose()?;
-        let runtime = own_runtime.as_ref().unwrap_or(&self.control);
-        let (socket, at) = bind_one(address, runtime)?;
-        let (tls, reloader) = (self.config.tls.server(), &self.auth.reloader);
-        let tls = self.without_tls().with_optional_certificate(&self.config, tls, &at, reloader)?;
-        let api = routes.map(|(routes, first)| {
-            let _within = runtime.enter();
-            routes(self.api(first, links)).map_err(StartError::HttpApi)
-        });
-        let (readiness, metrics) = (self.readiness.clone(), Arc::clone(&self.metrics));
-        let mut sources = Sources::new(readiness, metrics, Arc::clone(&self.clients));
-        (sources.api, sources.api_refusal) = (api.transpose()?, api_refusal);
-        let access = HttpAccess::new(&self.config, at.ip(), Arc::clone(&self.clients));
-        let serving = admin_http::serve(socket, tls, access, sources, self.stop_http.clone());
-        supervised(&self.metrics).spawn("http", runtime.handle(), serving);
-        (self.http_address, self.http) = (Some(at), own_runtime);
+        let config = Arc::clone(&self.config);
+        let routes = routes.zip(listeners.first());
+        let of_main =
+            routes.filter(|_| config.http_address.is_some() && config.http_api_refusal().is_none());
+        let registry = config.schema_registry.listen.as_ref().zip(routes);
+        if of_main.is_some() || registry.is_some() {
+            self.http = Some(runtime()?);
+        }
+        if let Some(address) = &config.http_address {
+            let api =
+                of_main.map(|(routes, first)| (routes, self.api(first, links, HttpPort::Main)));
+            self.http_address = Some(self.serve_port(address, api)?);
+        }
+        if let Some((address, (routes, first))) = registry {
+            let api = self.api(first, links, HttpPort::Registry);
+            self.registry_address = Some(self.serve_port(address, Some((routes, api)))?);
+        }
         Ok(())
     }
 
+    fn serve_port(
+        &self,
+        address: &Address,
+        api: Option<(HttpRoutes<'_>, HttpApi)>,
+    ) -> Result<SocketAddr, StartError> {
+        let runtime = self.http.as_ref().unwrap_or(&self.control);
+        let (socket, at) = bind_one(address, runtime)?;
+        let (tls, reloader) = (self.config.tls.server(), &self.auth.reloader);
+        let tls = self.without_tls().with_optional_certificate(&self.config, tls, &at, reloader)?;
+        let (readiness, metrics) = (self.readiness.clone(), Arc::clone(&self.metrics));
+        let mut sources = Sources::new(readiness, metrics, Arc::clone(&self.clients));
+        if let Some((routes, api)) = api {
+            let _within = runtime.enter();
+            sources.port = api.port;
+            sources.api = Some(routes(api).map_err(StartError::HttpApi)?);
+        } else {
+            sources.api_refusal = self.config.http_api_refusal();
+        }
+        let access = HttpAccess::new(&self.config, at.ip(), Arc::clone(&self.clients));
+        let serving = admin_http::serve(socket, tls, access, sources, self.stop_http.clone());
+        supervised(&self.metrics).spawn("http", runtime.handle(), serving);
+        Ok(at)
+    }
+
     /// The clients get the addresses of the first listener, and share the limits of all listeners.
-    fn api(&self, first: &ListenerContext, links: &Arc<PeerLinks>) -> HttpApi {
+    fn api(&self, first: &ListenerContext, links: &Arc<PeerLinks>, port: HttpPort) -> HttpApi {
         let listener = ListenerContext {
             protocol: Protocol::Native,
             tls: self.without_tls(),
@@ -63,6 +87,7 @@ impl Listening {
             listener: Arc::new(listener),
             links: Arc::clone(links),
             advertised: advertised.collect(),
+            port,
         }
     }
 }

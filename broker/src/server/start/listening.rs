@@ -49,11 +49,12 @@ pub(super) struct Listening {
     pub(super) data: Runtime,
     /// The runtime for metadata, administration and control connections.
     pub(super) control: Runtime,
-    /// The runtime for the HTTP port, if that serves the HTTP API.
+    /// The runtime for the HTTP ports, if they serve the HTTP API or the schema registry.
     pub(super) http: Option<Runtime>,
     pub(super) sockets: Sockets,
     /// The address for metrics and health.
     pub(super) http_address: Option<SocketAddr>,
+    pub(super) registry_address: Option<SocketAddr>,
     /// The tasks of connections.
     pub(super) connections: Tasks,
     /// Set when the broker serves clients, which ends the wait of those that have connected.
@@ -97,6 +98,7 @@ impl Listening {
             http: None,
             sockets,
             http_address: None,
+            registry_address: None,
             connections: supervised(&metrics),
             clients: Arc::new(SetOnce::new()),
             gate: Arc::default(),

@@ -78,8 +78,9 @@ impl Vetting {
             addresses.filter(|it| !it.is_unspecified()).map(|it| it.host).collect();
         advertised.sort_unstable();
         advertised.dedup();
+        let ports = config.http_address.iter().chain(&config.schema_registry.listen);
         let http_hosts = config.http_hosts.iter().map(|host| &host.0);
-        let http_hosts = http_hosts.chain(config.http_address.iter().map(|it| &it.host));
+        let http_hosts = http_hosts.chain(ports.map(|it| &it.host));
         let http_hosts = http_hosts.filter(|host| !is_of_listener && !advertised.contains(host));
         Self {
             keys: keys.clone(),

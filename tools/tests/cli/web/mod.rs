@@ -8,6 +8,7 @@ pub mod http;
 mod logins;
 mod provider;
 mod records;
+mod registry;
 mod requests;
 mod schemas;
 pub mod tasks;

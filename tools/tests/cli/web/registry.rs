@@ -1,0 +1,122 @@
+//! The schema registry over HTTP: below `/registry`, and on its own port. Every error has Confluent's form.
+
+use serde_json::{Value, json};
+use thalweg_harness::{Broker, ClosedPort};
+use thalweg_tls::client_config;
+
+use super::http::{Http, Reply};
+use crate::access::Secured;
+
+const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
+const INT: &str = r#"{"schema":"\"int\""}"#;
+
+#[track_caller]
+fn assert_error(reply: Reply, code: u16, text: &str) -> Reply {
+    let reply = reply.failed(if code < 1_000 { code } else { code / 100 }, &[text]);
+    let error = reply.json();
+    assert!(error["error_code"] == code && error.as_object().unwrap().len() == 2, "{error}");
+    reply
+}
+
+/// Starts a broker with this `http_api`. Returns the clients of its HTTP port and of the registry's port.
+fn start(folder: &tempfile::TempDir, http_api: &str) -> (Broker, Http, Http) {
+    let port = ClosedPort::reserve();
+    let settings =
+        [&format!("http_api={http_api}"), &format!("schema_registry.listen={}", port.address)];
+    let broker = Broker::start_set(&folder.path().join("data"), &settings.map(String::as_str), &[]);
+    broker.log_until(&format!("schemas  http://{}\n", port.address));
+    let main = Http::of(&broker);
+    (broker, main, Http::at(&port.address))
+}
+
+#[test]
+fn both_ports_serve_the_same_registry() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_broker, main, own) = start(&folder, "local");
+    let registered = main.post("/registry/subjects/shop%2Forder/versions", MEDIA_TYPE, INT).good();
+    assert_eq!(registered.header("content-type"), Some(MEDIA_TYPE));
+    assert_eq!(own.get("/subjects/shop%2Forder/versions/latest").good().json(), registered.json());
+    for (http, root) in [(&main, "/registry"), (&own, "")] {
+        let path = |rest: &str| format!("{root}{rest}");
+        assert_eq!(http.get(&path("/")).good().json(), json!({}));
+        assert_eq!(
+            http.get(&path("/subjects?subjectPrefix=shop")).good().json(),
+            json!(["shop/order"])
+        );
+        assert_eq!(http.send("HEAD", &path("/subjects"), b"").status, 200);
+        assert_error(http.get(&path("/metrics")), 404, "/metrics");
+        assert_error(http.get(&path("/v1/topics")), 404, "/v1/topics");
+        assert_error(http.get(&path("/schemas/ids/9")), 40403, "id 9");
+        assert_error(http.send("PATCH", &path("/config"), b""), 405, "PUT");
+        let register = path("/subjects/s/versions");
+        assert_error(http.post(&register, MEDIA_TYPE, "{"), 400, "not JSON");
+        assert_error(
+            http.header("Content-Length", "99000000").post(&register, MEDIA_TYPE, ""),
+            42209,
+            "larger",
+        );
+        assert_error(
+            http.header("Origin", "http://foreign.test").post(&register, "text/plain", INT),
+            40301,
+            "origin",
+        );
+        assert_error(
+            http.header("Host", "foreign.test").get(&path("/subjects")),
+            40301,
+            "http_hosts",
+        );
+    }
+    assert_eq!(main.get("/registry").good().json(), json!({}));
+    assert_eq!(main.get("/v1/unknown").failed(404, &[]).json()["error_code"], Value::Null);
+}
+
+#[test]
+fn only_the_own_port_ignores_http_api() {
+    for (http_api, code, cause) in
+        [("read", 40301, "changes are turned off"), ("off", 404, "http_api")]
+    {
+        let folder = tempfile::tempdir().unwrap();
+        let (_broker, main, own) = start(&folder, http_api);
+        own.header("X-Forwarded-For", "192.0.2.1")
+            .post("/subjects/s/versions", MEDIA_TYPE, INT)
+            .good();
+        assert_error(main.post("/registry/subjects/t/versions", MEDIA_TYPE, INT), code, cause);
+        assert_error(main.delete("/registry/subjects/s"), code, cause);
+        for path in ["/registry/subjects/s", "/registry/compatibility/subjects/s/versions"] {
+            assert_eq!(
+                main.post(path, MEDIA_TYPE, INT).status,
+                if http_api == "read" { 200 } else { 404 }
+            );
+        }
+    }
+}
+
+#[test]
+fn callers_log_in_and_have_their_own_rights() {
+    let port = ClosedPort::reserve();
+    let listen = format!("schema_registry.listen={}", port.address);
+    let secured = Secured::start_with(&[
+        "tls.mode=required".to_owned(),
+        "access.mode=enforce".to_owned(),
+        listen,
+    ]);
+    let added = secured.run("user add shop --write orders --output json").good().json();
+    let password = added["password"].as_str().unwrap();
+    for (plain, root) in [(Http::of(&secured.broker), "/registry"), (Http::at(&port.address), "")] {
+        let https = plain.tls(client_config(&secured.authority.trust(), None));
+        let register = |http: Http, subject: &str| {
+            http.post(&format!("{root}/subjects/{subject}/versions"), MEDIA_TYPE, INT)
+        };
+        let challenge =
+            assert_error(register(https.clone(), "orders-value"), 401, "requires a login");
+        assert!(challenge.header("www-authenticate").unwrap().starts_with("Basic"));
+        assert_error(register(https.basic("shop", "guessed"), "orders-value"), 401, "password");
+        assert_error(register(plain.basic("shop", password), "orders-value"), 403, "TLS");
+        assert_eq!(register(https.basic("shop", password), "orders-value").good().json()["id"], 1);
+        assert_error(
+            register(https.basic("shop", password), "payments-value"),
+            40301,
+            "topic \"payments\"",
+        );
+    }
+}

@@ -1,0 +1,82 @@
+//! Passes the REST API of the schema registry on to the brokers, with the caller's client.
+//!
+//! The broker that leads `_schemas` knows the routes. So they are not in the table from which the OpenAPI document is made.
+
+use axum::Extension;
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{Method, StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+use thalweg_protocol::native::CallRegistryRequest;
+
+use crate::caller::Caller;
+use crate::error::HttpError;
+use crate::extract::RawBody;
+
+/// The root of the registry on a port that also serves the API and the console.
+pub(crate) const REGISTRY_PREFIX: &str = "/registry";
+
+const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
+
+/// Confluent's codes for the refusals that do not come from the registry itself.
+const FORBIDDEN: u16 = 40301;
+const TOO_LARGE: u16 = 42209;
+const TIMED_OUT: u16 = 50002;
+
+/// The method, and the path from the registry's root with its query. Each request to the registry has it as an extension.
+#[derive(Clone)]
+pub(crate) struct RegistryTarget {
+    method: Method,
+    path: String,
+}
+
+impl RegistryTarget {
+    /// `None` if the request is not below `prefix`.
+    pub(crate) fn of(method: &Method, uri: &Uri, prefix: &str) -> Option<Self> {
+        let path = uri.path_and_query().map_or("/", |it| it.as_str()).strip_prefix(prefix)?;
+        let is_below = prefix.is_empty() || path.is_empty() || path.starts_with(['/', '?']);
+        let method = if method == Method::HEAD { Method::GET } else { method.clone() };
+        is_below.then(|| Self { method, path: path.to_owned() })
+    }
+
+    pub(crate) fn may_change(&self) -> bool {
+        CallRegistryRequest::may_change(self.method.as_str(), &self.path)
+    }
+}
+
+pub(crate) async fn call(
+    caller: Caller,
+    Extension(target): Extension<RegistryTarget>,
+    body: RawBody,
+) -> Result<Response, HttpError> {
+    let admin = caller.client().admin();
+    let response = admin.call_registry(target.method.as_str(), &target.path, body.bytes).await;
+    let response = match response.map_err(HttpError::from) {
+        Ok(response) => response,
+        // Clients repeat a call after the status 500.
+        Err(error) if error.status.is_server_error() => {
+            return Ok(refusal(StatusCode::INTERNAL_SERVER_ERROR, TIMED_OUT, &error.message));
+        }
+        Err(error) => return Err(error),
+    };
+    let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    Ok((status, [(CONTENT_TYPE, MEDIA_TYPE)], response.body).into_response())
+}
+
+/// An error of the HTTP side, in the registry's form.
+pub(crate) fn present(error: &HttpError) -> Response {
+    match error.status {
+        StatusCode::FORBIDDEN => refusal(error.status, FORBIDDEN, &error.message),
+        StatusCode::PAYLOAD_TOO_LARGE => refusal(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            TOO_LARGE,
+            "the body is larger than any schema may be",
+        ),
+        status => refusal(status, status.as_u16(), &error.message),
+    }
+}
+
+fn refusal(status: StatusCode, error_code: u16, message: &str) -> Response {
+    let body = json!({ "error_code": error_code, "message": message });
+    (status, [(CONTENT_TYPE, MEDIA_TYPE)], body.to_string()).into_response()
+}
