@@ -1,5 +1,6 @@
 //! Topics to create or alter, and descriptions of topics.
 
+use thalweg_protocol::mirror::{EPOCHS_SKIPPED, MIRROR_FIRST_EPOCH, MIRROR_SOURCE};
 use thalweg_protocol::native::{CompactedPartition, ConfigChange, ConfigEntry};
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 
@@ -82,6 +83,14 @@ impl NewTopic {
     pub fn config(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
         self.wire.configs.push(ConfigEntry { key: key.into(), value: value.into() });
         self
+    }
+
+    /// Makes the topic a read-only mirror of `source`, a text that identifies a topic of another
+    /// cluster. `source_epoch_max` is the highest leader epoch of that topic, or -1. Needs the right
+    /// to alter the cluster.
+    pub fn mirror_of(self, source: impl Into<String>, source_epoch_max: LeaderEpoch) -> Self {
+        let first_epoch = source_epoch_max.get().max(0).saturating_add(EPOCHS_SKIPPED);
+        self.config(MIRROR_SOURCE, source).config(MIRROR_FIRST_EPOCH, first_epoch.to_string())
     }
 }
 
