@@ -7,6 +7,7 @@ use std::iter::{from_fn, once};
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_protocol::mirror::MIRROR_SOURCE;
 use thalweg_protocol::native::AlterTopic;
 use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicName, TopicPartition};
 use tokio::time::{Instant, timeout_at};
@@ -79,7 +80,7 @@ impl Call for Create {
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Created> {
         Ok(Permit::each(
             &mut self.topics,
-            |topic| guard.require(Operation::Create, Resource::Topic(&topic.name)),
+            |topic| require_for_creation(guard, topic),
             |topic, failure| (topic.name.clone(), Err(failure)),
             |it| &mut it.topics,
         ))
@@ -88,6 +89,15 @@ impl Call for Create {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Created> {
         Started::pending(create(services, self, context))
     }
+}
+
+/// A mirror has the producer ids and timestamps of another cluster, which no right on a topic covers.
+fn require_for_creation(guard: &Guard<'_>, topic: &NewTopic) -> Result<(), Failure> {
+    guard.require(Operation::Create, Resource::Topic(&topic.name))?;
+    if topic.configs.iter().any(|(key, _)| key == MIRROR_SOURCE) {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+    }
+    Ok(())
 }
 
 async fn create(

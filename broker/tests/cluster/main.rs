@@ -15,6 +15,9 @@
 mod addresses;
 mod balancing;
 mod compacted;
+#[path = "../one_broker/mirrors/copier.rs"]
+#[allow(dead_code, reason = "other tests use the rest")]
+mod copier;
 mod damage;
 mod defaults;
 mod deletion;
@@ -25,6 +28,7 @@ mod groups;
 mod growth;
 mod joining;
 mod membership;
+mod mirrors;
 mod moves;
 mod queues;
 mod quorum;

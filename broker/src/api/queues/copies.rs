@@ -22,7 +22,7 @@ pub(super) fn forbidden_copies(
 }
 
 /// Fails if the start may add a topic, and the caller may not. A group that becomes a queue brings all its topics.
-pub(super) async fn check_start(
+pub(in crate::api) async fn check_start(
     services: &Services,
     context: &Context,
     commit: &Commit,

@@ -4,5 +4,6 @@ mod copies;
 mod offsets;
 mod receive;
 
+pub(super) use copies::check_start;
 pub(crate) use offsets::{DeleteQueueOffsets, StartQueue};
 pub(crate) use receive::{Receive, Received};

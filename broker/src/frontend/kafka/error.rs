@@ -281,9 +281,12 @@ fn is_from_member(api: ApiKey) -> bool {
 #[expect(clippy::too_many_lines, reason = "a flat table")]
 fn general(code: ErrorCode) -> kafka::ErrorCode {
     match code {
-        ErrorCode::MalformedRequest | ErrorCode::InvalidRequest | ErrorCode::HandshakeRequired => {
-            kafka::ErrorCode::INVALID_REQUEST
-        }
+        ErrorCode::MalformedRequest
+        | ErrorCode::InvalidRequest
+        | ErrorCode::HandshakeRequired
+        | ErrorCode::NotMirror
+        | ErrorCode::UnexpectedEnd
+        | ErrorCode::OffsetConflict => kafka::ErrorCode::INVALID_REQUEST,
         ErrorCode::UnsupportedVersion => kafka::ErrorCode::UNSUPPORTED_VERSION,
         ErrorCode::AuthenticationFailed | ErrorCode::AuthenticationRequired => {
             kafka::ErrorCode::SASL_AUTHENTICATION_FAILED
@@ -359,7 +362,9 @@ fn general(code: ErrorCode) -> kafka::ErrorCode {
         ErrorCode::UnknownUser => kafka::ErrorCode::RESOURCE_NOT_FOUND,
         ErrorCode::UserExists => kafka::ErrorCode::DUPLICATE_RESOURCE,
         ErrorCode::InvalidCredential => kafka::ErrorCode::UNACCEPTABLE_CREDENTIAL,
-        ErrorCode::TlsRequired | ErrorCode::AccessLimit => kafka::ErrorCode::POLICY_VIOLATION,
+        ErrorCode::TlsRequired | ErrorCode::AccessLimit | ErrorCode::ReadOnlyMirror => {
+            kafka::ErrorCode::POLICY_VIOLATION
+        }
         _ => kafka::ErrorCode::UNKNOWN_SERVER_ERROR,
     }
 }

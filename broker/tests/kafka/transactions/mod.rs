@@ -2,6 +2,9 @@
 
 mod bad_input;
 mod brokers;
+#[path = "../../one_broker/mirrors/copier.rs"]
+mod copier;
+mod mirrors;
 mod offsets;
 mod permits;
 mod producer;

@@ -25,6 +25,7 @@ pub fn all() -> Vec<Row> {
         cluster(),
         moves(),
         remote(),
+        mirrors(),
         access(),
         between_brokers(),
     ]
@@ -99,6 +100,46 @@ fn remote() -> Vec<Row> {
             validate_only: true,
         })
         .refusal(Refusal::Always),
+    ]
+}
+
+fn mirrors() -> Vec<Row> {
+    vec![
+        native(&[(Create, Topic), (Alter, Cluster)], |it| {
+            let mut request = create(&it.topic);
+            let entry = |(key, value): (&str, &str)| n::ConfigEntry {
+                key: key.to_owned(),
+                value: value.to_owned(),
+            };
+            request.topics[0].configs =
+                [("mirror.source", "a/b"), ("mirror.first.epoch", "9")].map(entry).into();
+            request
+        })
+        .or((Create, Cluster)),
+        native(&[(Alter, Cluster)], |it| n::AppendMirroredRequest {
+            partitions: vec![n::MirroredPartition {
+                topic: it.id,
+                partition: FIRST,
+                leader_epoch: LeaderEpoch::UNCHECKED,
+                expected_end: Offset::NONE,
+                fill_to: Offset::NONE,
+                batches: Bytes::new(),
+            }],
+        }),
+        native(&[(Alter, Cluster)], |it| n::PromoteTopicsRequest { names: vec![it.topic] }),
+        native(&[(Read, Group), (Read, Topic)], |it| n::CopyOffsetsRequest {
+            group: it.group,
+            is_queue: false,
+            partitions: vec![n::CopiedPartition {
+                topic: it.id,
+                partition: FIRST,
+                offset: Offset::new(1),
+                metadata: String::new(),
+                replaced_offset: Offset::NONE,
+                replaced_time: thalweg_protocol::TimestampMs::NONE,
+            }],
+        })
+        .by_id(),
     ]
 }
 

@@ -49,7 +49,7 @@ pub struct Row {
     pub versions: RangeInclusive<i16>,
     /// All of these, in the order in which their errors take precedence.
     pub needs: Vec<Right>,
-    /// A right that is enough instead of those.
+    /// A right that is enough instead of the first of those.
     pub or: Option<Right>,
     /// Whether the right on any topic is enough.
     pub is_for_any_topic: bool,

@@ -1,0 +1,124 @@
+//! Appends the batches of another cluster to mirrors, and waits until they are committed.
+
+use std::sync::Arc;
+
+use thalweg_protocol::native::{
+    AppendMirroredRequest, AppendMirroredResponse, MirroredEnds, MirroredPartition,
+};
+use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
+use tokio::time::{Instant, timeout_at};
+
+use crate::api::native_fields::error;
+use crate::api::{
+    Call, Checked, Failure, Guard, Operation, Resource, Services, Started, Verdict, Wait,
+};
+use crate::base::run_blocking;
+use crate::partition::{
+    AcceptedMirrored, MirrorEnds, MirroredAppend, Outcome, Partition, PartitionError,
+};
+
+/// An append that is in its log, or the response to a failed one.
+type Appended = Result<(Arc<Partition>, AcceptedMirrored), MirroredEnds>;
+
+impl Call for AppendMirroredRequest {
+    type Response = AppendMirroredResponse;
+    /// A copier deletes records after an empty append, so a leader that has missed the promotion must not answer it.
+    const WAIT: Wait<Self> = Wait::ForLeadership(|request, _| {
+        let appends = request.partitions.iter().map(append_of);
+        appends.filter(|(_, append)| append.is_empty()).map(|(at, _)| at).collect()
+    });
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.whole(Operation::Alter, Resource::Cluster)
+    }
+
+    /// The expected ends order the appends, so they need not keep the order of their connection.
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        let deadline = Instant::now() + context.timeout;
+        Started::pending(async move {
+            let append_all =
+                move || self.partitions.iter().map(|it| append(&services, it)).collect();
+            let mut appended: Vec<Appended> = run_blocking(append_all).await;
+            for result in &mut appended {
+                if let Ok((partition, accepted)) = result
+                    && let Err(failure) = committed(partition, accepted, deadline).await
+                {
+                    *result = Err(failed(failure));
+                }
+            }
+            let partitions = run_blocking(|| appended.into_iter().map(ends).collect()).await;
+            Ok(AppendMirroredResponse { partitions })
+        })
+    }
+}
+
+fn append_of(asked: &MirroredPartition) -> (TopicPartition, MirroredAppend) {
+    let named = |offset: Offset| (offset != Offset::NONE).then_some(offset);
+    let append = MirroredAppend {
+        leader_epoch: asked.leader_epoch,
+        expected_end: named(asked.expected_end),
+        batches: asked.batches.clone(),
+        fill_to: named(asked.fill_to),
+    };
+    (TopicPartition::new(asked.topic, asked.partition), append)
+}
+
+fn append(services: &Services, asked: &MirroredPartition) -> Appended {
+    let (at, append) = append_of(asked);
+    let appended = services.table.ask(at, |partition| {
+        Ok((Arc::clone(partition), partition.append_mirrored(&append, services.clock.wall())?))
+    });
+    appended.map_err(|error| match error {
+        PartitionError::UnexpectedEnd { log_end, .. } => {
+            MirroredEnds { log_end, ..failed(error.into()) }
+        }
+        error => failed(error.into()),
+    })
+}
+
+async fn committed(
+    partition: &Partition,
+    accepted: &mut AcceptedMirrored,
+    deadline: Instant,
+) -> Result<(), Failure> {
+    let Some(commit) = accepted.commit.take() else { return Ok(()) };
+    let failure = match timeout_at(deadline, commit).await {
+        Ok(outcome) => outcome.unwrap_or(Outcome::Unknown).failure(),
+        Err(_elapsed) => Some((ErrorCode::OutcomeUnknown, "not committed in time")),
+    };
+    failure.map_or(Ok(()), |(code, reason)| {
+        Err(Failure::new(
+            code,
+            format!("{partition}: written, but {reason}; read the mirror's end again"),
+        ))
+    })
+}
+
+fn ends(appended: Appended) -> MirroredEnds {
+    let (partition, AcceptedMirrored { epoch, log_end, .. }) = match appended {
+        Ok(appended) => appended,
+        Err(failed) => return failed,
+    };
+    match partition.mirror_ends(epoch) {
+        Ok(MirrorEnds { log_start, high_watermark, last_stable, unsaved_bytes }) => MirroredEnds {
+            error: None,
+            log_start,
+            log_end,
+            high_watermark,
+            last_stable,
+            unsaved_bytes,
+        },
+        Err(error) => failed(error.into()),
+    }
+}
+
+fn failed(failure: Failure) -> MirroredEnds {
+    MirroredEnds {
+        error: Some(error(failure)),
+        log_start: Offset::NONE,
+        log_end: Offset::NONE,
+        high_watermark: Offset::NONE,
+        last_stable: Offset::NONE,
+        unsaved_bytes: 0,
+    }
+}

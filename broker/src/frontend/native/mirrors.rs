@@ -1,0 +1,42 @@
+//! Translates the requests of copiers.
+
+use thalweg_protocol::{Offset, TopicPartition, native};
+
+use super::groups::results;
+use super::request::{Decoded, RequestContext, Translate};
+use crate::coordinator::{CopiedItem, CopyOffsets};
+use crate::frontend::{Reply, error_codes};
+
+impl Translate for native::AppendMirroredRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(self, |response| {
+            let errors = response.partitions.iter().filter_map(|it| it.error.as_ref());
+            Reply::new(errors.map(|error| error.code).collect(), response)
+        })
+    }
+}
+
+impl Translate for native::PromoteTopicsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(self, |response| {
+            let errors = response.topics.iter().filter_map(|it| it.error.as_ref());
+            Reply::new(errors.map(|error| error.code).collect(), response)
+        })
+    }
+}
+
+impl Translate for native::CopyOffsetsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let item = |it: native::CopiedPartition| CopiedItem {
+            partition: TopicPartition::new(it.topic, it.partition),
+            offset: it.offset,
+            metadata: it.metadata,
+            replaces: (it.replaced_offset >= Offset::ZERO)
+                .then_some((it.replaced_offset, it.replaced_time)),
+        };
+        let items = self.partitions.into_iter().map(item).collect();
+        context.change(CopyOffsets { group: self.group, is_queue: self.is_queue, items }, |items| {
+            Reply::new(error_codes(&items), native::CopyOffsetsResponse { topics: results(items) })
+        })
+    }
+}
