@@ -3,8 +3,12 @@
 
 mod access;
 mod buckets;
+#[path = "../../../../broker/tests/one_broker/mirrors/copier.rs"]
+#[allow(dead_code, reason = "other tests use the rest")]
+mod copier;
 mod disaster;
 mod format;
+mod mirrors;
 mod queues;
 mod refusals;
 mod resuming;
