@@ -17,6 +17,8 @@
 //!   replicas.
 //! - `majority`: With two of three voters killed, records stay readable, and `/readyz` and the commands name the problem.
 //! - `power_cut`: The same as `leaders` when one broker loses power, or all do.
+//! - `registry`: Rival schemas are registered at all brokers while the leader of `_schemas` is killed. No confirmed schema is
+//!   lost, no id is given twice, and no two rivals are admitted.
 //! - `removal`: A broker that was removed while it was isolated stops when it reaches the others.
 //! - `sick`: A broker with a blocked port, a slow or hanging disk, or repeated crashes loses its duties and names the cause.
 //!   A leader that is cut off sends Kafka's clients away.
@@ -34,7 +36,7 @@
 //!   is raised. A cluster goes from open to enforced without a failed send.
 //! - `failover`: Writes continue after each of these faults; prints how soon.
 //!
-//! `N` is the number of faults in `chaos`, `leaders` and `failover`, and `MINUTES` the length of `chaos`. `SEED` determines
+//! `N` is the number of faults in `chaos`, `leaders`, `registry` and `failover`, and `MINUTES` the length of `chaos`. `SEED` determines
 //! which brokers fail. `SECONDS` is the time for which `commands` writes 5,000 lines per second.
 #![allow(
     clippy::unwrap_used,
@@ -69,6 +71,7 @@ mod majority;
 mod namespaces;
 mod power_cut;
 mod readers;
+mod registry;
 mod removal;
 mod sick;
 mod stored;
