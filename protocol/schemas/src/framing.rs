@@ -4,8 +4,22 @@
 //! 00 | 00 00 00 07 | payload
 //!      ^ schema id, big-endian
 //! ```
+//!
+//! Newer serializers can leave the payload bare, and name its schema in a header of the record:
+//!
+//! ```text
+//! 01 | guid, 16 bytes | the message indexes of Protobuf
+//! ```
 
 use std::fmt;
+
+use uuid::Uuid;
+
+pub const KEY_SCHEMA_HEADER: &str = "__key_schema_id";
+pub const VALUE_SCHEMA_HEADER: &str = "__value_schema_id";
+
+/// Bounds the time for one key or value, during which its thread does nothing else.
+pub(crate) const PAYLOAD_BYTES_MAX: usize = 1024 * 1024;
 
 /// No registry has assigned ids from here on, but most random bytes spell such an id.
 const UNLIKELY_ID_MIN: u32 = 1 << 24;
@@ -15,6 +29,11 @@ const UNLIKELY_ID_MIN: u32 = 1 << 24;
 pub struct SchemaId(u32);
 
 impl SchemaId {
+    /// `None` unless the id is a positive 32-bit integer.
+    pub fn new(id: u32) -> Option<Self> {
+        i32::try_from(id).is_ok_and(i32::is_positive).then_some(Self(id))
+    }
+
     pub const fn get(self) -> u32 {
         self.0
     }
@@ -28,6 +47,22 @@ impl SchemaId {
 impl fmt::Display for SchemaId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
+    }
+}
+
+/// The name of a schema in the header of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SchemaKey {
+    Id(SchemaId),
+    Guid(Uuid),
+}
+
+impl fmt::Display for SchemaKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Id(id) => id.fmt(f),
+            Self::Guid(guid) => guid.fmt(f),
+        }
     }
 }
 
@@ -46,6 +81,18 @@ pub fn may_be_coincidence(bytes: &[u8]) -> bool {
 /// common key, is not mistaken for schema 0.
 pub fn split(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
     let (id, payload) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
-    let id = u32::try_from(i32::from_be_bytes(*id)).ok().filter(|id| *id > 0)?;
-    Some((SchemaId(id), payload))
+    Some((SchemaId::new(u32::from_be_bytes(*id))?, payload))
+}
+
+/// The schema that the value of a header names, and the bytes that belong before the payload.
+pub fn split_header(header: &[u8]) -> Option<(SchemaKey, &[u8])> {
+    let Some(bytes) = header.strip_prefix(&[1]) else {
+        return split(header).map(|(id, indexes)| (SchemaKey::Id(id), indexes));
+    };
+    let (guid, indexes) = bytes.split_first_chunk()?;
+    Some((SchemaKey::Guid(Uuid::from_bytes(*guid)), indexes))
+}
+
+pub(crate) fn join(id: SchemaId, payload: &[u8]) -> Vec<u8> {
+    [&[0][..], &id.0.to_be_bytes(), payload].concat()
 }

@@ -32,6 +32,17 @@ pub(crate) fn standard(text: &str) -> Result<Cow<'_, str>, String> {
     Ok(rewritten.into())
 }
 
+/// Valid JSON without the white space between its tokens.
+pub(crate) fn compact(json: &str) -> String {
+    let (mut is_in_string, mut is_escaped) = (false, false);
+    let is_kept = |char: &char| {
+        is_in_string ^= *char == '"' && !is_escaped;
+        is_escaped = *char == '\\' && !is_escaped;
+        is_in_string || !char.is_ascii_whitespace()
+    };
+    json.chars().filter(is_kept).collect()
+}
+
 fn without_extensions(mut rest: &str) -> String {
     let mut json = String::with_capacity(rest.len());
     let (mut is_in_string, mut is_escaped) = (false, false);

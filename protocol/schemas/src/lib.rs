@@ -2,24 +2,48 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! A key or value names its schema by an id (`framing`). A [`Schema`] is compiled from its
-//! [`Source`], and decodes the payload (`avro`, `protobuf` and `json`).
+//! A [`Source`] is the text of a schema with the texts that it refers to. It has three uses:
 //!
-//! Any producer can write any bytes, so the time and memory for one value are bounded, and a value
-//! that cannot be decoded is a result like any other. A field that does not fit its type is shown
-//! raw, and spoils no other field.
+//! | type | use | checks of the schema |
+//! |---|---|---|
+//! | [`Schema`] | decodes a payload to JSON | only those that reading needs |
+//! | [`Encoder`] | encodes that JSON | only those that writing needs |
+//! | [`Definition`] | identity and compatibility, for a registry | all |
+//!
+//! Anybody can send any schema and any bytes, so time, memory and depth are bounded, and a failure
+//! is a result like any other. Parsers and checks need the stack of [`on_compiler_thread`]; values
+//! are decoded and encoded on any thread. No reference is ever fetched.
 
 mod avro;
+mod budget;
+mod compiler;
+mod cycle;
+mod definition;
+mod encoder;
 mod error;
+mod finding;
 mod framing;
 mod json;
+mod json_schema;
 mod output;
 mod protobuf;
 mod schema;
 mod source;
+#[cfg(test)]
+mod tests;
+mod value;
+mod walk;
 
+pub use compiler::on_compiler_thread;
+pub use definition::{Definition, Identity};
+pub use encoder::Encoder;
 pub use error::cause;
-pub use framing::{SchemaId, may_be_coincidence, schema_id, split};
+pub use finding::Finding;
+pub use framing::{
+    KEY_SCHEMA_HEADER, SchemaId, SchemaKey, VALUE_SCHEMA_HEADER, may_be_coincidence, schema_id,
+    split, split_header,
+};
 pub use output::Annotations;
+pub use protobuf::protobuf_imports;
 pub use schema::Schema;
-pub use source::{Import, SchemaFormat, Source};
+pub use source::{IMPORTS_MAX, Import, SCHEMA_BYTES_MAX, SOURCE_BYTES_MAX, SchemaFormat, Source};

@@ -15,7 +15,7 @@ const GROWTH_MAX: usize = 256;
 const BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The most nested objects and arrays. This limit also bounds the recursion of the readers.
-const DEPTH_MAX: usize = 128;
+pub(crate) const DEPTH_MAX: usize = 128;
 
 /// A list of [`Annotations`] ends with the entry that reaches this size.
 const LIST_BYTES_MAX: usize = 16 * 1024;

@@ -1,21 +1,12 @@
 //! A compiled schema of any format.
 
-use std::thread;
-
-use tokio::sync::oneshot;
-
 use crate::avro::AvroSchema;
-use crate::error::cause;
+use crate::compiler::on_compiler_thread;
+use crate::framing::PAYLOAD_BYTES_MAX;
 use crate::json;
 use crate::output::{Annotations, Output};
 use crate::protobuf::ProtobufSchema;
 use crate::source::{SchemaFormat, Source};
-
-/// Bounds the time for one key or value, during which its thread does nothing else.
-const PAYLOAD_BYTES_MAX: usize = 1024 * 1024;
-
-/// The parsers recurse through nested types and references. Only the used pages take memory.
-const COMPILER_STACK_BYTES: usize = 256 * 1024 * 1024;
 
 pub enum Schema {
     Avro(AvroSchema),
@@ -27,19 +18,17 @@ pub enum Schema {
 }
 
 impl Schema {
-    /// Compiles on a thread of its own, so that a large schema does not delay other tasks.
     pub async fn compile(source: Source) -> Result<Self, String> {
-        let (sender, receiver) = oneshot::channel();
-        let compile = move || {
-            let _ = sender.send(match source.format {
-                SchemaFormat::Avro => AvroSchema::compile(&source).map(Self::Avro),
-                SchemaFormat::Protobuf => ProtobufSchema::compile(&source).map(Self::Protobuf),
-                SchemaFormat::Json => Ok(Self::Json { title: json::title(&source.text) }),
-            });
-        };
-        let compiler = thread::Builder::new().name("schema".to_owned());
-        compiler.stack_size(COMPILER_STACK_BYTES).spawn(compile).map_err(cause)?;
-        receiver.await.map_err(|_| "its parser has failed".to_owned())?
+        on_compiler_thread(move || Self::new(&source)).await?
+    }
+
+    /// Needs the stack of [`on_compiler_thread`].
+    pub fn new(source: &Source) -> Result<Self, String> {
+        match source.format {
+            SchemaFormat::Avro => AvroSchema::compile(source).map(Self::Avro),
+            SchemaFormat::Protobuf => ProtobufSchema::compile(source).map(Self::Protobuf),
+            SchemaFormat::Json => Ok(Self::Json { title: json::title(&source.text) }),
+        }
     }
 
     pub const fn format(&self) -> SchemaFormat {

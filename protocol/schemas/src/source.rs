@@ -2,10 +2,18 @@
 
 use std::fmt;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+
+pub const SCHEMA_BYTES_MAX: usize = 1024 * 1024;
+
+/// The largest size of a schema together with its imports.
+pub const SOURCE_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// The most schemas that one schema refers to, directly or not.
+pub const IMPORTS_MAX: usize = 100;
 
 /// The language of a schema. Registries leave it out for Avro.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum SchemaFormat {
     #[default]
@@ -36,7 +44,7 @@ impl fmt::Display for SchemaFormat {
 }
 
 /// The text of a schema, with all schemas that it refers to.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Source {
     pub format: SchemaFormat,
     pub text: String,
@@ -45,9 +53,9 @@ pub struct Source {
 }
 
 /// A schema that another schema refers to.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Import {
-    /// The name of an Avro type, or the path of a Protobuf file.
+    /// The name of an Avro type, the path of a Protobuf file, or the URL in a `$ref`.
     pub name: String,
     pub text: String,
 }
@@ -55,5 +63,20 @@ pub struct Import {
 impl Source {
     pub fn bytes(&self) -> usize {
         self.text.len() + self.imports.iter().map(|import| import.text.len()).sum::<usize>()
+    }
+
+    pub fn check_size(&self) -> Result<(), String> {
+        let (own, all, imports) = (self.text.len(), self.bytes(), self.imports.len());
+        if own > SCHEMA_BYTES_MAX {
+            Err(format!("the schema has {own} bytes, and the limit is {SCHEMA_BYTES_MAX}"))
+        } else if all > SOURCE_BYTES_MAX {
+            Err(format!(
+                "the schema and its references have {all} bytes, and the limit is {SOURCE_BYTES_MAX}"
+            ))
+        } else if imports > IMPORTS_MAX {
+            Err(format!("the schema refers to {imports} schemas, and the limit is {IMPORTS_MAX}"))
+        } else {
+            Ok(())
+        }
     }
 }

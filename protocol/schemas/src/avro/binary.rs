@@ -1,6 +1,6 @@
 //! The numbers and byte strings of Avro's binary encoding.
 
-use prost::encoding::decode_varint;
+use prost::encoding::{decode_varint, encode_varint};
 
 const TRUNCATED: &str = "the bytes end inside the Avro value";
 
@@ -39,4 +39,18 @@ impl<'a> Input<'a> {
         }
         Ok((count != 0).then_some(count.unsigned_abs()))
     }
+}
+
+pub(super) fn write_long(number: i64, output: &mut Vec<u8>) {
+    encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), output);
+}
+
+/// Writes a length, a count or an index.
+pub(super) fn write_size(size: usize, output: &mut Vec<u8>) {
+    encode_varint((size as u64) << 1, output);
+}
+
+pub(super) fn write_bytes(bytes: &[u8], output: &mut Vec<u8>) {
+    write_size(bytes.len(), output);
+    output.extend_from_slice(bytes);
 }

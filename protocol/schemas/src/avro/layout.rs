@@ -1,6 +1,6 @@
-//! The parts of an Avro schema that reading its own records needs.
+//! The types of an Avro schema.
 //!
-//! Defaults, aliases, docs and the spelling of names are never checked: registries hold schemas
+//! Defaults, aliases, docs and the spelling of names are not checked here: registries hold schemas
 //! that break those rules, and their records are sound.
 
 use std::collections::HashMap;
@@ -10,15 +10,17 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::logical::Logical;
-use crate::error::cause;
+use crate::cycle::find_cycle;
+use crate::error::{cause, short};
 use crate::json;
 use crate::source::Source;
+use crate::value::Json;
 
 /// Each use of a name repeats its namespace, so the length bounds the memory for a schema.
 const NAME_BYTES_MAX: usize = 1024;
 
 /// The position of a type in its [`Layout`]. Types refer to each other in cycles.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct TypeId(usize);
 
 /// Clones are cheap, because each use of a name is a clone of the named type.
@@ -26,14 +28,14 @@ pub(super) struct TypeId(usize);
 pub(super) enum Type {
     Null,
     Boolean,
-    /// `int` and `long` have the same encoding.
-    Integer,
+    Int,
+    Long,
     Float,
     Double,
     String,
     Bytes(Logical),
-    Fixed(usize, Logical),
-    Enum(Arc<[String]>),
+    Fixed(Arc<Fixed>),
+    Enum(Arc<Enum>),
     Array(TypeId),
     Map(TypeId),
     /// No branch is a union.
@@ -41,14 +43,74 @@ pub(super) enum Type {
     Record(Arc<Record>),
 }
 
+impl Type {
+    pub(super) fn named(&self) -> Option<&Name> {
+        match self {
+            Self::Fixed(fixed) => Some(&fixed.name),
+            Self::Enum(declared) => Some(&declared.name),
+            Self::Record(record) => Some(&record.name),
+            _ => None,
+        }
+    }
+
+    /// The name that Avro's JSON encoding has for a branch of this type.
+    pub(super) fn name(&self) -> &str {
+        match self {
+            Self::Null => "null",
+            Self::Boolean => "boolean",
+            Self::Int => "int",
+            Self::Long => "long",
+            Self::Float => "float",
+            Self::Double => "double",
+            Self::String => "string",
+            Self::Bytes(_) => "bytes",
+            Self::Array(_) => "array",
+            Self::Map(_) => "map",
+            Self::Union(_) => "union",
+            Self::Fixed(fixed) => &fixed.name.full,
+            Self::Enum(declared) => &declared.name.full,
+            Self::Record(record) => &record.name.full,
+        }
+    }
+}
+
+pub(super) struct Name {
+    pub(super) full: String,
+    /// As written: an alias without a dot is in the namespace of the name.
+    pub(super) aliases: Vec<String>,
+    /// The type at the definition of the name. Each use of the name has another id.
+    pub(super) definition: TypeId,
+}
+
+pub(super) struct Fixed {
+    pub(super) name: Name,
+    pub(super) size: usize,
+    pub(super) logical: Logical,
+}
+
+pub(super) struct Enum {
+    pub(super) name: Name,
+    pub(super) symbols: Vec<String>,
+    /// Whether a symbol stands in for the symbols that only a writer has.
+    pub(super) has_default: bool,
+}
+
 pub(super) struct Record {
+    pub(super) name: Name,
+    pub(super) fields: Vec<Field>,
+}
+
+pub(super) struct Field {
     pub(super) name: String,
-    pub(super) fields: Vec<(String, TypeId)>,
+    pub(super) aliases: Vec<String>,
+    pub(super) kind: TypeId,
+    pub(super) default: Option<Json>,
 }
 
 pub(super) struct Layout {
     pub(super) root: TypeId,
     types: Vec<Type>,
+    names: HashMap<String, TypeId>,
 }
 
 impl Layout {
@@ -61,8 +123,34 @@ impl Layout {
         let root = parser.document(&source.text).map_err(cause)?;
         match parser.unresolved.first() {
             Some(unknown) => Err(cause(format!("the type {} is not defined", unknown.full_name))),
-            None => Ok(Self { root, types: parser.types }),
+            None => Ok(Self { root, types: parser.types, names: parser.names }),
         }
+    }
+
+    pub(super) fn defines(&self, full_name: &str) -> bool {
+        self.names.contains_key(full_name)
+    }
+
+    /// The position of the branch with this full name, or of the only branch with this short name.
+    pub(super) fn find_branch(&self, branches: &[TypeId], name: &str) -> Option<usize> {
+        let names = || branches.iter().map(|branch| self[*branch].name());
+        names().position(|full| full == name).or_else(|| {
+            let mut matches = names().enumerate().filter(|(_, full)| split_name(full).1 == name);
+            matches.next().filter(|_| matches.next().is_none()).map(|(position, _)| position)
+        })
+    }
+
+    /// The name of a record that contains itself without a union, an array or a map between.
+    pub(super) fn endless_record(&self) -> Option<&str> {
+        let contained = |(position, kind): (usize, &Type)| match kind {
+            Type::Record(record) if record.name.definition.0 == position => {
+                record.fields.iter().map(|field| field.kind.0).collect()
+            }
+            Type::Record(record) => vec![record.name.definition.0],
+            _ => Vec::new(),
+        };
+        let successors: Vec<_> = self.types.iter().enumerate().map(contained).collect();
+        Some(self.types[*find_cycle(&successors)?.first()?].name())
     }
 }
 
@@ -116,7 +204,8 @@ impl Parser {
         let parsed = match (kind, schema.is_object()) {
             ("null", _) => Type::Null,
             ("boolean", _) => Type::Boolean,
-            ("int" | "long", _) => Type::Integer,
+            ("int", _) => Type::Int,
+            ("long", _) => Type::Long,
             ("float", _) => Type::Float,
             ("double", _) => Type::Double,
             ("string", _) => Type::String,
@@ -146,30 +235,40 @@ impl Parser {
 
     fn definition(&mut self, kind: &str, schema: &Value, outer: &str) -> Result<TypeId, String> {
         let name = schema["name"].as_str().ok_or_else(|| format!("a type {kind} has no name"))?;
-        let name = qualify(name, schema["namespace"].as_str().unwrap_or(outer))?;
-        let lacks = |attribute| format!("the {kind} {name} has no valid {attribute}");
-        let defined = match kind {
+        let full = qualify(name, schema["namespace"].as_str().unwrap_or(outer))?;
+        let lacks = |attribute| format!("the {kind} {full} has no valid {attribute}");
+        let id = self.add(Type::Null);
+        let name = Name { full: full.clone(), aliases: aliases(schema), definition: id };
+        self.types[id.0] = match kind {
             "enum" => {
                 let symbols = serde_json::from_value::<Vec<String>>(schema["symbols"].clone());
-                Type::Enum(symbols.map_err(|_| lacks("symbols"))?.into())
+                let symbols = symbols.map_err(|_| lacks("symbols"))?;
+                let has_default = symbols.iter().any(|symbol| schema["default"] == **symbol);
+                Type::Enum(Arc::new(Enum { name, symbols, has_default }))
             }
             "fixed" => {
                 let size = schema["size"].as_u64().and_then(|size| size.try_into().ok());
-                Type::Fixed(size.ok_or_else(|| lacks("size"))?, Logical::of(schema))
+                let size = size.ok_or_else(|| lacks("size"))?;
+                Type::Fixed(Arc::new(Fixed { name, size, logical: Logical::of(schema) }))
             }
             _ => {
-                let namespace = name.rsplit_once('.').map_or("", |(namespace, _)| namespace);
                 let mut fields = Vec::new();
                 for field in schema["fields"].as_array().ok_or_else(|| lacks("fields"))? {
                     let field_name = field["name"].as_str().ok_or_else(|| lacks("fields"))?;
-                    fields.push((field_name.to_owned(), self.schema(&field["type"], namespace)?));
+                    fields.push(self.field(field_name, field, split_name(&full).0)?);
                 }
-                Type::Record(Arc::new(Record { name: name.clone(), fields }))
+                Type::Record(Arc::new(Record { name, fields }))
             }
         };
-        let id = self.add(defined);
-        self.names.insert(name, id);
+        self.names.insert(full, id);
         Ok(id)
+    }
+
+    fn field(&mut self, name: &str, field: &Value, namespace: &str) -> Result<Field, String> {
+        let kind = self.schema(&field["type"], namespace);
+        let kind = kind.map_err(|error| format!("field {}: {error}", short(name)))?;
+        let default = field.get("default").and_then(|it| Json::parse_schema(&it.to_string()).ok());
+        Ok(Field { name: name.to_owned(), aliases: aliases(field), kind, default })
     }
 
     fn add(&mut self, added: Type) -> TypeId {
@@ -178,7 +277,17 @@ impl Parser {
     }
 }
 
-fn qualify(name: &str, namespace: &str) -> Result<String, String> {
+fn aliases(schema: &Value) -> Vec<String> {
+    let aliases = schema["aliases"].as_array().into_iter().flatten();
+    aliases.filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+/// The namespace and the short name.
+pub(super) fn split_name(full_name: &str) -> (&str, &str) {
+    full_name.rsplit_once('.').unwrap_or(("", full_name))
+}
+
+pub(super) fn qualify(name: &str, namespace: &str) -> Result<String, String> {
     if name.len() + namespace.len() > NAME_BYTES_MAX {
         Err(format!("a name exceeds {NAME_BYTES_MAX} bytes"))
     } else if name.contains('.') || namespace.is_empty() {

@@ -1,12 +1,14 @@
 //! The logical types that give `bytes` and `fixed` a meaning. All others are shown as their base type.
 
-use bigdecimal::BigDecimal;
-use bigdecimal::num_bigint::BigInt;
+use bigdecimal::num_bigint::{BigInt, Sign};
+use bigdecimal::{BigDecimal, Zero as _};
 use serde_json::Value;
 use uuid::Uuid;
 
-use super::binary::Input;
+use super::binary::{Input, write_bytes, write_long};
+use crate::error::Misfit;
 use crate::output::Output;
+use crate::value::{DIGITS_MAX, Json};
 
 /// The time for printing a decimal grows with the square of its length.
 const DECIMAL_BYTES_MAX: usize = 512;
@@ -81,6 +83,52 @@ impl Logical {
             }
         }
     }
+
+    /// The inverse of [`Self::write`]. `size` is that of a `fixed`; the caller checks the result.
+    pub(super) fn bytes(self, value: &Json, size: Option<usize>) -> Result<Vec<u8>, Misfit> {
+        match (self, size) {
+            (Self::Decimal { precision, scale }, None | Some(1..=DECIMAL_BYTES_MAX)) => {
+                let digits = scaled(&value.decimal()?, precision, scale).ok_or_else(|| {
+                    value.is_not(format!("at most {precision} digits, {scale} of them decimals"))
+                })?;
+                let (bytes, is_negative) =
+                    (digits.to_signed_bytes_be(), digits.sign() == Sign::Minus);
+                let padding = size.unwrap_or_default().saturating_sub(bytes.len());
+                Ok([vec![if is_negative { 0xff } else { 0 }; padding], bytes].concat())
+            }
+            (Self::BigDecimal, None) => {
+                let (digits, scale) = value.decimal()?.into_bigint_and_exponent();
+                let mut bytes = Vec::new();
+                write_bytes(&digits.to_signed_bytes_be(), &mut bytes);
+                write_long(scale, &mut bytes);
+                Ok(bytes)
+            }
+            (Self::Uuid, None | Some(16)) => {
+                let uuid = value.as_str().and_then(|text| Uuid::try_parse(text).ok());
+                Ok(uuid.ok_or_else(|| value.is_not("a UUID"))?.into_bytes().into())
+            }
+            (Self::Duration, None | Some(12)) => duration(value)
+                .ok_or_else(|| value.is_not("an object with months, days and milliseconds")),
+            _ => value.base64(),
+        }
+    }
+}
+
+/// The digits of a number at this scale; `None` if the number would be rounded, or is too large.
+fn scaled(number: &BigDecimal, precision: u64, scale: i64) -> Option<BigInt> {
+    if number.is_zero() {
+        return Some(BigInt::ZERO);
+    }
+    let number = number.normalized();
+    let zeros = u64::try_from(scale.checked_sub(number.fractional_digit_count())?).ok()?;
+    let fits = number.digits() + zeros <= precision.min(DIGITS_MAX as u64);
+    fits.then(|| number.with_scale(scale).into_bigint_and_exponent().0)
+}
+
+fn duration(value: &Json) -> Option<Vec<u8>> {
+    let members = value.object().ok().filter(|members| members.len() == 3)?;
+    let part = |name: &str| Some(members.get(name)?.integer::<u32>()?.to_le_bytes());
+    Some([part("months")?, part("days")?, part("milliseconds")?].concat())
 }
 
 fn unscaled(bytes: &[u8]) -> Option<BigInt> {

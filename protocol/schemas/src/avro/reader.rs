@@ -24,15 +24,15 @@ impl Reader<'_> {
                 [byte @ (0 | 1)] => self.output.literal(byte == 1),
                 [other] => self.raw_number(other.into()),
             },
-            Type::Integer => self.output.literal(self.input.long()?),
+            Type::Int | Type::Long => self.output.literal(self.input.long()?),
             Type::Float => self.output.float(f32::from_le_bytes(self.input.array()?)),
             Type::Double => self.output.float(f64::from_le_bytes(self.input.array()?)),
             Type::String => self.output.text(self.input.bytes()?),
             Type::Bytes(logical) => logical.write(self.input.bytes()?, self.output),
-            Type::Fixed(size, logical) => logical.write(self.input.fixed(*size)?, self.output),
-            Type::Enum(symbols) => {
+            Type::Fixed(fixed) => fixed.logical.write(self.input.fixed(fixed.size)?, self.output),
+            Type::Enum(declared) => {
                 let index = self.input.long()?;
-                match choose(symbols, index) {
+                match choose(&declared.symbols, index) {
                     Some(symbol) => self.output.string(symbol),
                     None => self.raw_number(index),
                 }
@@ -59,11 +59,11 @@ impl Reader<'_> {
     }
 
     fn record(&mut self, record: &Record, has_choice: bool) -> Result<(), String> {
-        self.output.name_type(&record.name, has_choice);
+        self.output.name_type(&record.name.full, has_choice);
         self.output.open('{')?;
-        for (name, field) in &record.fields {
-            self.output.member(name)?;
-            self.value(*field)?;
+        for field in &record.fields {
+            self.output.member(&field.name)?;
+            self.value(field.kind)?;
         }
         self.output.close('}')
     }

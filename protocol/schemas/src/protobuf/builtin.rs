@@ -1,12 +1,23 @@
-//! The files of `google/type` and `confluent/type`, which Confluent's serializers import without
-//! registering them. Files that only declare options, such as `confluent/meta.proto`, are not needed.
+//! The files of `google/type` and `confluent`, which Confluent's serializers import without
+//! registering them.
+
+const DECIMAL: &str = "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }";
 
 /// The path of each file without its ending, and its declarations.
 const FILES: &[(&str, &str)] = &[
     (
-        "confluent/type/decimal",
-        "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
+        "confluent/meta",
+        "import 'google/protobuf/descriptor.proto';
+        message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+        extend google.protobuf.FileOptions { Meta file_meta = 1088; }
+        extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
+        extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
+        extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
+        extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }",
     ),
+    ("confluent/type/decimal", DECIMAL),
+    // The clients for Python and JavaScript have this path for the same package.
+    ("confluent/types/decimal", DECIMAL),
     ("confluent/type/variant", "message Variant { bytes metadata = 1; bytes value = 2; }"),
     (
         "google/type/calendar_period",
@@ -15,13 +26,15 @@ const FILES: &[(&str, &str)] = &[
     ),
     (
         "google/type/color",
-        "message Color { float red = 1; float green = 2; float blue = 3;
+        "import 'google/protobuf/wrappers.proto';
+        message Color { float red = 1; float green = 2; float blue = 3;
             google.protobuf.FloatValue alpha = 4; }",
     ),
     ("google/type/date", "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }"),
     (
         "google/type/datetime",
-        "message DateTime { int32 year = 1; int32 month = 2; int32 day = 3; int32 hours = 4;
+        "import 'google/protobuf/duration.proto';
+        message DateTime { int32 year = 1; int32 month = 2; int32 day = 3; int32 hours = 4;
             int32 minutes = 5; int32 seconds = 6; int32 nanos = 7;
             oneof time_offset { google.protobuf.Duration utc_offset = 8; TimeZone time_zone = 9; } }
         message TimeZone { string id = 1; string version = 2; }",
@@ -40,7 +53,8 @@ const FILES: &[(&str, &str)] = &[
     ("google/type/fraction", "message Fraction { int64 numerator = 1; int64 denominator = 2; }"),
     (
         "google/type/interval",
-        "message Interval { google.protobuf.Timestamp start_time = 1;
+        "import 'google/protobuf/timestamp.proto';
+        message Interval { google.protobuf.Timestamp start_time = 1;
             google.protobuf.Timestamp end_time = 2; }",
     ),
     ("google/type/latlng", "message LatLng { double latitude = 1; double longitude = 2; }"),
@@ -85,19 +99,21 @@ const FILES: &[(&str, &str)] = &[
 pub(super) fn file(name: &str) -> Option<String> {
     let path = name.strip_suffix(".proto")?;
     let (_, declarations) = FILES.iter().find(|(known, _)| *known == path)?;
-    let package = path.rsplit_once('/')?.0.replace('/', ".");
+    let package = path.rsplit_once('/')?.0.replace("/types", "/type").replace('/', ".");
     Some(format!("syntax = \"proto3\"; package {package}; {declarations}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{Definition, SchemaFormat, Source};
 
     #[test]
-    fn every_file_parses() {
+    fn every_file_links() {
         for (path, _) in FILES {
-            let name = format!("{path}.proto");
-            protox::file::File::from_source(&name, &file(&name).unwrap()).unwrap();
+            let text = format!("import '{path}.proto';");
+            let source = Source { format: SchemaFormat::Protobuf, text, imports: Vec::new() };
+            Definition::parse(&source).unwrap();
         }
     }
 }

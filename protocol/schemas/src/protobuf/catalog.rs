@@ -1,18 +1,21 @@
 //! The messages and enums of a schema, with the types of their fields resolved.
 //!
-//! Keeps only the parts that reading needs. Options, reserved numbers, clashing names and the
+//! Keeps only the parts that reading and writing need. Options, reserved numbers, clashing names and the
 //! visibility of imports are never checked, and a type that no file defines is [`Kind::Unknown`].
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Index;
 
+use prost::encoding::{MAX_TAG, MIN_TAG};
 use prost_types::field_descriptor_proto::{Label, Type};
-use prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto};
+use prost_types::{
+    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, UninterpretedOption,
+};
 
 use super::files::{File, Files};
 
 /// Each nested type repeats the names around it, so the length bounds the memory for a schema.
-const NAME_BYTES_MAX: usize = 1024;
+pub(super) const NAME_BYTES_MAX: usize = 1024;
 
 /// The position of a message type in its [`Catalog`]. Messages refer to each other in cycles.
 #[derive(Clone, Copy)]
@@ -34,6 +37,19 @@ pub(super) struct Field {
     pub(super) kind: Kind,
     pub(super) is_repeated: bool,
     pub(super) oneof: Option<i32>,
+    pub(super) encoding: Encoding,
+}
+
+/// The way in which serializers write a field.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Encoding {
+    /// Each value has its own key.
+    Plain,
+    /// The same, but zero or empty is left out.
+    UnlessZero,
+    /// All numbers share one key and one length.
+    Packed,
+    Group,
 }
 
 #[derive(Default)]
@@ -41,6 +57,9 @@ pub(super) struct Message {
     /// Includes the package.
     pub(super) name: String,
     pub(super) fields: BTreeMap<u32, Field>,
+    /// The numbers of the fields by their names, and by the names of Protobuf's JSON.
+    pub(super) numbers: HashMap<String, u32>,
+    pub(super) required: Vec<u32>,
     /// The numbers of the fields whose absence means zero or empty, not unset.
     pub(super) implicit: Vec<u32>,
     /// The nested types, as message indexes count them.
@@ -51,6 +70,7 @@ pub(super) struct Message {
 pub(super) struct Enum {
     pub(super) name: String,
     pub(super) symbols: HashMap<i32, String>,
+    pub(super) numbers: BTreeMap<String, i32>,
 }
 
 #[derive(Default)]
@@ -103,7 +123,8 @@ impl Catalog {
             let values = declared.value.iter().rev();
             let symbols = values.map(|value| (value.number(), value.name().to_owned())).collect();
             self.names.entry(name.clone()).or_insert(Kind::Enum(EnumId(self.enums.len())));
-            self.enums.push(Enum { name, symbols });
+            let numbers = declared.value.iter().map(|it| (it.name().to_owned(), it.number()));
+            self.enums.push(Enum { name, symbols, numbers: numbers.collect() });
         }
         Ok(())
     }
@@ -123,7 +144,7 @@ impl Catalog {
         for nested in &declared.nested_type {
             let child = self.add_message(file, &name, nested, unlinked)?;
             // Indexes count the declared types, and the parser has made up those for `map<K, V>`.
-            if file.is_compiled || !has_map_flag(nested) {
+            if file.compiled.is_some() || !has_map_flag(nested) {
                 self.messages[id.0].children.push(child);
             }
         }
@@ -147,7 +168,8 @@ impl Catalog {
                 (Some(owner), format!("[{}]", qualify(scope_name, field.name())?))
             }
         };
-        let (Some(owner), Ok(number)) = (owner, u32::try_from(field.number())) else {
+        let number = u32::try_from(field.number());
+        let (Some(owner), Ok(number @ MIN_TAG..=MAX_TAG)) = (owner, number) else {
             return Ok(());
         };
         let is_repeated = field.label() == Label::Repeated;
@@ -155,11 +177,21 @@ impl Catalog {
             && field.oneof_index.is_none()
             && matches!(kind, Kind::Scalar(_) | Kind::Enum(_));
         let message = &mut self.messages[owner.0];
+        if message.fields.contains_key(&number) {
+            return Ok(());
+        }
         if field.extendee().is_empty() && (is_repeated || has_zero) {
             message.implicit.push(number);
         }
-        let linked = Field { name, kind, is_repeated, oneof: field.oneof_index };
-        message.fields.entry(number).or_insert(linked);
+        message.required.extend((field.label() == Label::Required).then_some(number));
+        if field.extendee().is_empty() {
+            let json_name = field.json_name.clone().unwrap_or_else(|| camel_case(&name, false));
+            message.numbers.entry(json_name).or_insert(number);
+        }
+        message.numbers.insert(name.clone(), number);
+        let encoding = encoding(field, file, kind, has_zero);
+        let linked = Field { name, kind, is_repeated, oneof: field.oneof_index, encoding };
+        message.fields.insert(number, linked);
         Ok(())
     }
 
@@ -191,20 +223,52 @@ impl Index<EnumId> for Catalog {
     }
 }
 
+fn encoding(field: &FieldDescriptorProto, file: &File, kind: Kind, has_zero: bool) -> Encoding {
+    if field.r#type() == Type::Group {
+        return Encoding::Group;
+    }
+    if field.label() != Label::Repeated {
+        let is_implicit = has_zero && field.extendee().is_empty();
+        return if is_implicit { Encoding::UnlessZero } else { Encoding::Plain };
+    }
+    let options = field.options.as_ref();
+    let declared = options.and_then(|it| it.packed.or(flag(&it.uninterpreted_option, "packed")));
+    let is_packed = match kind {
+        Kind::Scalar(Type::String | Type::Bytes) | Kind::Message(_) | Kind::Unknown => false,
+        _ => declared.unwrap_or(matches!(file.descriptor.syntax(), "proto3" | "editions")),
+    };
+    if is_packed { Encoding::Packed } else { Encoding::Plain }
+}
+
+/// The name that `protoc` derives from a field's name: for its JSON, or for the entries of a map.
+pub(super) fn camel_case(name: &str, mut is_upper: bool) -> String {
+    let mut camel = String::new();
+    for char in name.chars() {
+        if char != '_' {
+            camel.push(if is_upper { char.to_ascii_uppercase() } else { char });
+        }
+        is_upper = char == '_';
+    }
+    camel
+}
+
 /// Whether a compiler or the parser has made this type for the entries of a map.
-fn has_map_flag(message: &DescriptorProto) -> bool {
+pub(super) fn has_map_flag(message: &DescriptorProto) -> bool {
     message.options.as_ref().is_some_and(|options| options.map_entry == Some(true))
 }
 
 /// Text that was generated from a compiled file declares such a type with `option map_entry`.
-fn has_map_option(message: &DescriptorProto) -> bool {
-    message.options.iter().flat_map(|options| &options.uninterpreted_option).any(|option| {
-        matches!(&option.name[..], [name] if name.name_part == "map_entry")
-            && option.identifier_value() == "true"
-    })
+pub(super) fn has_map_option(message: &DescriptorProto) -> bool {
+    let options = message.options.as_ref();
+    options.and_then(|options| flag(&options.uninterpreted_option, "map_entry")) == Some(true)
 }
 
-fn qualify(scope: &str, name: &str) -> Result<String, String> {
+fn flag(options: &[UninterpretedOption], wanted: &str) -> Option<bool> {
+    let is_wanted = |option: &&UninterpretedOption| matches!(&option.name[..], [name] if name.name_part == wanted && !name.is_extension);
+    options.iter().find(is_wanted).map(|option| option.identifier_value() == "true")
+}
+
+pub(super) fn qualify(scope: &str, name: &str) -> Result<String, String> {
     if scope.len() + name.len() > NAME_BYTES_MAX {
         return Err(format!("a name exceeds {NAME_BYTES_MAX} bytes"));
     }

@@ -13,7 +13,7 @@ use crate::error::cause;
 use crate::source::Source;
 
 /// The name of the schema's own file, which a registry does not store.
-const ROOT: &str = "registered-schema.proto";
+pub(super) const ROOT: &str = "registered-schema.proto";
 
 /// The parser of options recurses at each bracket without a limit. A file cannot nest more deeply
 /// than it has brackets, and the compiler's stack has room for this number.
@@ -26,8 +26,9 @@ const WELL_KNOWN: [&str; 7] =
 
 pub(super) struct File {
     pub(super) descriptor: FileDescriptorProto,
-    /// Whether the registry has the file in its compiled form.
-    pub(super) is_compiled: bool,
+    /// The bytes of the descriptor, if the registry has the file in that form. Only the bytes have
+    /// the values of custom options.
+    pub(super) compiled: Option<Vec<u8>>,
 }
 
 pub(super) struct Files {
@@ -68,22 +69,32 @@ fn exported(all: &[File], root: &FileDescriptorProto) -> Option<usize> {
 }
 
 /// A file that serializers import without registering it.
-fn known(name: &str) -> Option<File> {
+pub(super) fn known(name: &str) -> Option<File> {
     match GoogleFileResolver::new().open_file(name) {
-        Ok(google) => Some(File { descriptor: google.into(), is_compiled: false }),
+        Ok(google) => Some(File { descriptor: google.into(), compiled: None }),
         Err(_) => file(name, &builtin::file(name)?).ok(),
     }
 }
 
 /// Some clients register a compiled file in Base64, and some registries return it unchanged.
-fn file(name: &str, text: &str) -> Result<File, String> {
-    let (mut descriptor, is_compiled) = if let Ok(bytes) = STANDARD.decode(text) {
-        (FileDescriptorProto::decode(&bytes[..]).map_err(cause)?, true)
+pub(super) fn file(name: &str, text: &str) -> Result<File, String> {
+    let compiled = STANDARD.decode(text.trim_ascii()).ok();
+    let mut descriptor = if let Some(bytes) = &compiled {
+        let neither = |error| cause(format!("{name} is Base64, but no descriptor: {error}"));
+        FileDescriptorProto::decode(&bytes[..]).map_err(neither)?
     } else if text.matches(['{', '<', '[']).count() > BRACKETS_MAX {
         return Err(format!("{name} has more than {BRACKETS_MAX} brackets"));
     } else {
-        (SourceFile::from_source(name, text).map_err(cause)?.into(), false)
+        SourceFile::from_source(name, text).map_err(|error| explain(&error))?.into()
     };
     descriptor.name = Some(name.to_owned());
-    Ok(File { descriptor, is_compiled })
+    Ok(File { descriptor, compiled })
+}
+
+/// Only the error's format for debugging has the line and the column. For an import of a URL or of
+/// an absolute path, the parser has the same message as for a wrong name of a group.
+fn explain(error: &protox::Error) -> String {
+    let import =
+        "invalid group name or import; an import needs a relative path, nothing is fetched";
+    cause(format!("{error:?}").replace("invalid group name", import))
 }

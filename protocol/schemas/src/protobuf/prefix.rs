@@ -8,11 +8,11 @@
 //!
 //! Apicurio's serializer can also write both forms, or neither.
 
-use prost::encoding::decode_varint;
+use prost::encoding::{decode_varint, encode_varint};
 
-use super::catalog::{Catalog, Message};
+use super::catalog::{Catalog, Message, MessageId};
 use super::wire::{self, Wire};
-use crate::error::cause;
+use crate::error::{cause, list, short};
 
 /// The first byte of a message is at least this key, because fields are numbered from 1.
 const KEY_MIN: u8 = 1 << 3;
@@ -39,6 +39,46 @@ pub(super) fn split<'c, 'p>(
         (None, None, [only]) if has_no_prefix(payload) => Ok((&catalog[*only], payload)),
         _ => Err("the message indexes name no type of the schema".to_owned()),
     }
+}
+
+/// The message with this full or short name, or else the first message, and its indexes.
+pub(super) fn choose(
+    catalog: &Catalog,
+    name: Option<&str>,
+) -> Result<(MessageId, Vec<u8>), String> {
+    let first = *catalog.roots.first().ok_or("the schema has no message")?;
+    let Some(name) = name else { return Ok((first, vec![0])) };
+    let mut level = indexed(&[], &catalog.roots);
+    let mut names = Vec::new();
+    while !level.is_empty() {
+        level.retain(|(id, _)| !catalog[*id].is_map_entry);
+        names.extend(level.iter().map(|(id, _)| &catalog[*id].name));
+        let matches: Vec<_> =
+            level.iter().filter(|(id, _)| has_name(&catalog[*id], name)).collect();
+        match matches[..] {
+            [] => {}
+            [(id, indexes)] => return Ok((*id, write_indexes(indexes))),
+            _ => {
+                let names = list(matches.iter().map(|(id, _)| &catalog[*id].name));
+                return Err(format!("the name {} is ambiguous; choose from {names}", short(name)));
+            }
+        }
+        level = level.iter().flat_map(|(id, path)| indexed(path, &catalog[*id].children)).collect();
+    }
+    Err(format!("the schema has no message {}; choose from {}", short(name), list(names)))
+}
+
+fn indexed(outer: &[u64], messages: &[MessageId]) -> Vec<(MessageId, Vec<u64>)> {
+    messages.iter().zip(0..).map(|(id, index)| (*id, [outer, &[index]].concat())).collect()
+}
+
+fn write_indexes(indexes: &[u64]) -> Vec<u8> {
+    let indexes = if indexes == [0] { &[] } else { indexes };
+    let mut bytes = Vec::new();
+    for number in std::iter::once(&(indexes.len() as u64)).chain(indexes) {
+        encode_varint(number << 1, &mut bytes);
+    }
+    bytes
 }
 
 fn read_indexes<'c, 'p>(

@@ -41,8 +41,8 @@ impl Reader<'_> {
                     return self.field(field, values);
                 }
             }
-            Form::Text(text) => {
-                if let Some(text) = text(fields) {
+            Form::Text(form) => {
+                if let Some(text) = (form.print)(fields) {
                     return self.output.string(&text);
                 }
             }

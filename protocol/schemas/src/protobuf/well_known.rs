@@ -2,8 +2,9 @@
 
 use std::ops::RangeInclusive;
 
+use prost::Message as _;
 use prost_types::field_descriptor_proto::Type;
-use prost_types::{Duration, Timestamp};
+use prost_types::{Duration, FieldMask, Timestamp};
 
 use super::wire::{Fields, Wire};
 
@@ -22,17 +23,32 @@ pub(super) enum Form {
     Any,
     /// The value of the only field that is set.
     Unwrapped,
-    /// A string, unless the function returns `None` for fields that are out of range.
-    Text(fn(&Fields<'_>) -> Option<String>),
+    Text(TextForm),
 }
+
+/// The form of a message as a string.
+#[derive(Clone, Copy)]
+pub(super) struct TextForm {
+    /// Returns `None` for fields that are out of range.
+    pub(super) print: fn(&Fields<'_>) -> Option<String>,
+    /// Returns the encoded message.
+    pub(super) parse: fn(&str) -> Option<Vec<u8>>,
+    pub(super) example: &'static str,
+}
+
+const TIMESTAMP: TextForm =
+    TextForm { print: timestamp, parse: parse_timestamp, example: "2030-01-31T12:00:00Z" };
+const DURATION: TextForm = TextForm { print: duration, parse: parse_duration, example: "1.5s" };
+const FIELD_MASK: TextForm =
+    TextForm { print: field_mask, parse: parse_field_mask, example: "orderId,customer.name" };
 
 impl Form {
     pub(super) fn of(full_name: &str) -> Self {
         match full_name.strip_prefix("google.protobuf.").unwrap_or_default() {
             "Any" => Self::Any,
-            "Timestamp" => Self::Text(timestamp),
-            "Duration" => Self::Text(duration),
-            "FieldMask" => Self::Text(field_mask),
+            "Timestamp" => Self::Text(TIMESTAMP),
+            "Duration" => Self::Text(DURATION),
+            "FieldMask" => Self::Text(FIELD_MASK),
             "Struct" | "Value" | "ListValue" | "BoolValue" | "StringValue" | "BytesValue"
             | "FloatValue" | "DoubleValue" | "Int32Value" | "Int64Value" | "UInt32Value"
             | "UInt64Value" => Self::Unwrapped,
@@ -59,6 +75,29 @@ fn duration(fields: &Fields<'_>) -> Option<String> {
         && nanos.unsigned_abs() <= NANOS_MAX
         && seconds.signum() * i64::from(nanos) >= 0;
     is_valid.then(|| Duration { seconds, nanos }.to_string())
+}
+
+fn parse_timestamp(text: &str) -> Option<Vec<u8>> {
+    // The library also takes years of any length, and times without a zone.
+    let has_zone = text.ends_with(['Z', 'z']) || text.get(19..)?.contains(['+', '-']);
+    let timestamp: Timestamp =
+        (has_zone && text.find('-') == Some(4)).then(|| text.parse().ok())??;
+    TIMESTAMP_SECONDS.contains(&timestamp.seconds).then(|| timestamp.encode_to_vec())
+}
+
+fn parse_duration(text: &str) -> Option<Vec<u8>> {
+    let duration: Duration = text.parse().ok()?;
+    (duration.seconds.unsigned_abs() <= DURATION_SECONDS_MAX).then(|| duration.encode_to_vec())
+}
+
+fn parse_field_mask(text: &str) -> Option<Vec<u8>> {
+    let mut snake = String::new();
+    for char in text.chars() {
+        snake.extend(char.is_ascii_uppercase().then_some('_'));
+        snake.push(char.to_ascii_lowercase());
+    }
+    let paths = snake.split_terminator(',').map(str::to_owned).collect();
+    (!text.contains('_')).then(|| FieldMask { paths }.encode_to_vec())
 }
 
 fn seconds_and_nanos(fields: &Fields<'_>) -> Option<(i64, i32)> {

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use prost::DecodeError;
 use prost::bytes::Buf as _;
-use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, key_len, skip_field};
+use prost::encoding::{
+    DecodeContext, WireType, decode_key, decode_varint, encode_key, encode_varint, key_len,
+    skip_field,
+};
 use prost_types::field_descriptor_proto::Type;
 
 /// The values of each field number, in the order of the message.
@@ -52,21 +55,74 @@ impl Wire<'_> {
         })
     }
 
-    /// The numbers in a packed value of a repeated field; `None` for any other value.
-    pub(super) fn unpack(self, scalar: Type) -> Option<Vec<Self>> {
-        let Self::Bytes(mut bytes) = self else { return None };
-        let wire_type = match Self::zero(scalar) {
+    /// The inverse of [`Self::integer`]; `None` if the number is out of the type's range.
+    pub(super) fn of_integer(scalar: Type, number: i128) -> Option<Self> {
+        let zigzag = |number: i64| ((number << 1) ^ (number >> 63)).cast_unsigned();
+        let (narrow, wide) = (i32::try_from(number).ok(), i64::try_from(number).ok());
+        Some(match scalar {
+            Type::Int32 => Self::Varint(i64::from(narrow?).cast_unsigned()),
+            Type::Int64 => Self::Varint(wide?.cast_unsigned()),
+            Type::Uint32 => Self::Varint(u32::try_from(number).ok()?.into()),
+            Type::Uint64 => Self::Varint(number.try_into().ok()?),
+            Type::Sint32 => Self::Varint(zigzag(narrow?.into())),
+            Type::Sint64 => Self::Varint(zigzag(wide?)),
+            Type::Fixed32 => Self::Fixed32(number.try_into().ok()?),
+            Type::Fixed64 => Self::Fixed64(number.try_into().ok()?),
+            Type::Sfixed32 => Self::Fixed32(narrow?.cast_unsigned()),
+            Type::Sfixed64 => Self::Fixed64(wide?.cast_unsigned()),
+            _ => return None,
+        })
+    }
+
+    pub(super) const fn is_zero(self) -> bool {
+        matches!(self, Self::Varint(0) | Self::Fixed32(0) | Self::Fixed64(0) | Self::Bytes([]))
+    }
+
+    const fn wire_type(self) -> WireType {
+        match self {
             Self::Varint(_) => WireType::Varint,
             Self::Fixed32(_) => WireType::ThirtyTwoBit,
             Self::Fixed64(_) => WireType::SixtyFourBit,
-            Self::Bytes(_) => return None,
-        };
+            Self::Bytes(_) => WireType::LengthDelimited,
+        }
+    }
+
+    pub(super) fn write(self, number: u32, output: &mut Vec<u8>) {
+        encode_key(number, self.wire_type(), output);
+        self.write_without_key(output);
+    }
+
+    pub(super) fn write_without_key(self, output: &mut Vec<u8>) {
+        match self {
+            Self::Varint(bits) => encode_varint(bits, output),
+            Self::Fixed32(bits) => output.extend(bits.to_le_bytes()),
+            Self::Fixed64(bits) => output.extend(bits.to_le_bytes()),
+            Self::Bytes(bytes) => {
+                encode_varint(bytes.len() as u64, output);
+                output.extend_from_slice(bytes);
+            }
+        }
+    }
+
+    /// The numbers in a packed value of a repeated field; `None` for any other value.
+    pub(super) fn unpack(self, scalar: Type) -> Option<Vec<Self>> {
+        let Self::Bytes(mut bytes) = self else { return None };
+        let wire_type = Self::zero(scalar).wire_type();
+        if wire_type == WireType::LengthDelimited {
+            return None;
+        }
         let mut numbers = Vec::new();
         while !bytes.is_empty() {
             numbers.push(value(1, wire_type, &mut bytes).ok()?);
         }
         Some(numbers)
     }
+}
+
+pub(super) fn write_group(number: u32, fields: &[u8], output: &mut Vec<u8>) {
+    encode_key(number, WireType::StartGroup, output);
+    output.extend_from_slice(fields);
+    encode_key(number, WireType::EndGroup, output);
 }
 
 /// Reads the number and the value of the next field.

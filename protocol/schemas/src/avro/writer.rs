@@ -1,0 +1,232 @@
+//! Writes the JSON that the reader prints as an Avro value.
+//!
+//! No value is rounded or left out to make it fit, except for the digits that a float cannot hold.
+
+use std::collections::HashSet;
+use std::mem;
+
+use bigdecimal::BigDecimal;
+
+use super::binary::{write_bytes, write_long, write_size};
+use super::layout::{Enum, Layout, Record, Type, TypeId};
+use super::logical::Logical;
+use crate::budget::Budget;
+use crate::error::{Misfit, list};
+use crate::framing::PAYLOAD_BYTES_MAX;
+use crate::output::DEPTH_MAX;
+use crate::value::{Json, Members};
+
+pub(super) struct Writer<'a> {
+    layout: &'a Layout,
+    /// Unions try their branches, and defaults have defaults: both can multiply the work.
+    budget: &'a mut Budget,
+    bytes: Vec<u8>,
+    depth: usize,
+    /// A schema spells its defaults differently: each character of a string stands for a byte.
+    is_in_default: bool,
+}
+
+impl<'a> Writer<'a> {
+    pub(super) const fn new(layout: &'a Layout, budget: &'a mut Budget) -> Self {
+        Self { layout, budget, bytes: Vec::new(), depth: 0, is_in_default: false }
+    }
+
+    pub(super) fn finish(self) -> Vec<u8> {
+        self.bytes
+    }
+
+    pub(super) fn value(&mut self, id: TypeId, value: &Json) -> Result<(), Misfit> {
+        if !self.budget.spend(value.own_steps()) || self.bytes.len() > PAYLOAD_BYTES_MAX {
+            return Err(Misfit::new(format!("the value exceeds {PAYLOAD_BYTES_MAX} bytes")));
+        }
+        let layout = self.layout;
+        match &layout[id] {
+            Type::Union(branches) => self.union(branches, value),
+            Type::Array(items) => self.nested(|it| it.array(*items, value.array()?)),
+            Type::Map(values) => self.nested(|it| it.map(*values, value.object()?)),
+            Type::Record(record) => self.nested(|it| it.record(record, value.object()?)),
+            scalar => self.scalar(scalar, value),
+        }
+    }
+
+    pub(super) fn default(&mut self, id: TypeId, default: &Json) -> Result<(), Misfit> {
+        let was_in_default = mem::replace(&mut self.is_in_default, true);
+        let written = self.value(id, default);
+        self.is_in_default = was_in_default;
+        written
+    }
+
+    fn nested(
+        &mut self,
+        write: impl FnOnce(&mut Self) -> Result<(), Misfit>,
+    ) -> Result<(), Misfit> {
+        if self.depth == DEPTH_MAX {
+            return Err(Misfit::new(format!("more than {DEPTH_MAX} levels are nested")));
+        }
+        self.depth += 1;
+        let written = write(self);
+        self.depth -= 1;
+        written
+    }
+
+    fn scalar(&mut self, scalar: &Type, value: &Json) -> Result<(), Misfit> {
+        match scalar {
+            Type::Null if matches!(value, Json::Null) => {}
+            Type::Boolean => self.bytes.push(value.boolean()?.into()),
+            Type::Int => {
+                let number = value.integer::<i32>().ok_or_else(|| value.is_not("an int"))?;
+                write_long(number.into(), &mut self.bytes);
+            }
+            Type::Long => {
+                write_long(value.integer().ok_or_else(|| value.is_not("a long"))?, &mut self.bytes);
+            }
+            Type::Float => {
+                let number = value.float::<f32>().ok_or_else(|| value.is_not("a float"))?;
+                self.bytes.extend(number.to_le_bytes());
+            }
+            Type::Double => {
+                let number = value.float::<f64>().ok_or_else(|| value.is_not("a double"))?;
+                self.bytes.extend(number.to_le_bytes());
+            }
+            Type::String => write_bytes(value.string()?.as_bytes(), &mut self.bytes),
+            Type::Bytes(logical) => write_bytes(&self.raw(*logical, value, None)?, &mut self.bytes),
+            Type::Fixed(fixed) => {
+                let bytes = self.raw(fixed.logical, value, Some(fixed.size))?;
+                if bytes.len() != fixed.size {
+                    return Err(value.is_not(format!("a value of {} bytes", fixed.size)));
+                }
+                self.bytes.extend(bytes);
+            }
+            Type::Enum(declared) => self.symbol(declared, value)?,
+            other => return Err(value.is_not(other.name())),
+        }
+        Ok(())
+    }
+
+    fn raw(&self, logical: Logical, value: &Json, size: Option<usize>) -> Result<Vec<u8>, Misfit> {
+        if !self.is_in_default {
+            return logical.bytes(value, size);
+        }
+        let bytes: Result<_, _> = value.string()?.chars().map(u8::try_from).collect();
+        bytes.map_err(|_| value.is_not("characters up to U+00FF"))
+    }
+
+    fn symbol(&mut self, declared: &Enum, value: &Json) -> Result<(), Misfit> {
+        self.budget.spend_bytes(declared.symbols.len());
+        let index = declared.symbols.iter().position(|symbol| Some(&**symbol) == value.as_str());
+        let expected = || value.is_not(format!("one of {}", list(&declared.symbols)));
+        write_size(index.ok_or_else(expected)?, &mut self.bytes);
+        Ok(())
+    }
+
+    fn array(&mut self, kind: TypeId, items: &[Json]) -> Result<(), Misfit> {
+        self.begin_block(items.len());
+        for (index, item) in items.iter().enumerate() {
+            self.value(kind, item).map_err(|misfit| misfit.in_item(index))?;
+        }
+        self.bytes.push(0);
+        Ok(())
+    }
+
+    fn map(&mut self, kind: TypeId, members: &Members) -> Result<(), Misfit> {
+        self.begin_block(members.len());
+        for (key, value) in members {
+            self.budget.spend_bytes(key.len());
+            write_bytes(key.as_bytes(), &mut self.bytes);
+            self.value(kind, value).map_err(|misfit| misfit.in_member(key))?;
+        }
+        self.bytes.push(0);
+        Ok(())
+    }
+
+    fn begin_block(&mut self, count: usize) {
+        if count > 0 {
+            write_size(count, &mut self.bytes);
+        }
+    }
+
+    fn record(&mut self, record: &Record, members: &Members) -> Result<(), Misfit> {
+        self.budget.spend(record.fields.len() / 4);
+        let known = record.fields.iter().filter(|field| members.contains_key(&field.name)).count();
+        if known < members.len() && !self.is_in_default {
+            return Err(unknown_member(record, members));
+        }
+        for field in &record.fields {
+            let written = match (members.get(&field.name), &field.default) {
+                (Some(value), _) => self.value(field.kind, value),
+                (None, Some(default)) => self.default(field.kind, default).map_err(|_| {
+                    Misfit::new("the field is missing, and its default does not fit its type")
+                }),
+                (None, None) => Err(Misfit::new("the field is missing, and has no default")),
+            };
+            written.map_err(|misfit| misfit.in_member(&field.name))?;
+        }
+        Ok(())
+    }
+
+    /// Takes the first branch that holds the value exactly, or else the branch that Avro's wrapper
+    /// names, or else a float that holds the value roughly.
+    fn union(&mut self, branches: &[TypeId], value: &Json) -> Result<(), Misfit> {
+        let (layout, mut deepest, mut rough) = (self.layout, None, None);
+        for (index, branch) in branches.iter().enumerate() {
+            if !self.budget.spend(1) {
+                break;
+            }
+            let kind = &layout[*branch];
+            if is_rounded(kind, value) {
+                rough = rough.filter(|_| matches!(kind, Type::Float)).or(Some(index));
+            } else if matches!(kind, Type::Null) == matches!(value, Json::Null) {
+                let Err(misfit) = self.branch(branches, index, value) else { return Ok(()) };
+                deepest = Some(Misfit::deeper(deepest, misfit));
+            }
+        }
+        if let Json::Object(members) = value
+            && let (1, Some((name, inner))) = (members.len(), members.first_key_value())
+            && let Some(index) = layout.find_branch(branches, name)
+        {
+            return self.branch(branches, index, inner).map_err(|misfit| misfit.in_member(name));
+        }
+        match rough {
+            Some(index) => self.branch(branches, index, value),
+            None => Err(self.no_branch(branches, value, deepest)),
+        }
+    }
+
+    fn no_branch(&self, branches: &[TypeId], value: &Json, deepest: Option<Misfit>) -> Misfit {
+        let kinds = || branches.iter().map(|branch| &self.layout[*branch]);
+        let has_choice = kinds().filter(|kind| !matches!(kind, Type::Null)).nth(1).is_some();
+        deepest
+            .filter(|misfit| !has_choice || !misfit.is_about_whole())
+            .unwrap_or_else(|| value.is_not(format!("one of {}", list(kinds().map(Type::name)))))
+    }
+
+    /// Writes nothing if the value does not fit the branch.
+    pub(super) fn branch(
+        &mut self,
+        branches: &[TypeId],
+        index: usize,
+        value: &Json,
+    ) -> Result<(), Misfit> {
+        let start = self.bytes.len();
+        write_size(index, &mut self.bytes);
+        self.value(branches[index], value).inspect_err(|_| self.bytes.truncate(start))
+    }
+}
+
+fn unknown_member(record: &Record, members: &Members) -> Misfit {
+    let names = || record.fields.iter().map(|field| &field.name);
+    let known: HashSet<_> = names().collect();
+    let unknown = members.keys().find(|name| !known.contains(name)).map_or("", String::as_str);
+    let reason = format!("{} has no such field; it has {}", record.name.full, list(names()));
+    Misfit::new(reason).in_member(unknown)
+}
+
+/// Whether the type is a float that would be printed as another number.
+fn is_rounded(kind: &Type, value: &Json) -> bool {
+    let printed = match kind {
+        Type::Float => value.float::<f32>().map(|number| format!("{number:e}")),
+        Type::Double => value.float::<f64>().map(|number| format!("{number:e}")),
+        _ => None,
+    };
+    printed.is_some_and(|text| text.parse::<BigDecimal>().ok() != value.decimal().ok())
+}

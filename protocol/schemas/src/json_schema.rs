@@ -1,0 +1,65 @@
+//! JSON Schema: the validation of values, and the compatibility of schemas.
+//!
+//! The `parser` turns documents of any `draft` into one `graph`, whose nodes have the meaning of the
+//! draft 2020-12, and whose edges include the references. The `validator` and the check of
+//! `compatibility` work on that graph.
+//!
+//! No library validates: the check needs the graph and a validator of its own for `enum`, and each
+//! validation needs a limit on its steps, since references can multiply the work without an end.
+
+mod compatibility;
+mod draft;
+mod graph;
+mod keywords;
+mod parser;
+mod pattern;
+mod relations;
+mod validator;
+
+use self::graph::Graph;
+use self::validator::{Validator, Verdict};
+use crate::budget::Budget;
+use crate::finding::Finding;
+use crate::source::Source;
+use crate::value::Json;
+
+pub(crate) struct JsonSchema {
+    graph: Graph,
+    /// The canonical texts of all documents, if the target of a dynamic reference depends on the
+    /// way to that reference. The graph has only one of the targets.
+    dynamic: Option<Vec<String>>,
+}
+
+impl JsonSchema {
+    pub(crate) fn compile(source: &Source) -> Result<Self, String> {
+        let root = Json::parse_schema(&source.text)?;
+        let mut imports = Vec::new();
+        for import in &source.imports {
+            let document = Json::parse_schema(&import.text);
+            imports
+                .push((&*import.name, document.map_err(|it| parser::in_import(&import.name, it))?));
+        }
+        let (graph, is_dynamic) = parser::parse(&root, &imports)?;
+        let documents = imports.iter().map(|(_, document)| document).chain([&root]);
+        Ok(Self { graph, dynamic: is_dynamic.then(|| documents.map(Json::canonical).collect()) })
+    }
+
+    pub(crate) fn validate(&self, value: &Json, budget: &mut Budget) -> Result<(), String> {
+        if self.dynamic.is_some() {
+            return Err("cannot validate: a dynamic reference has several targets".to_owned());
+        }
+        match Validator::judge(&self.graph, self.graph.root, value, budget) {
+            Verdict::Valid => Ok(()),
+            Verdict::Invalid(misfit) => Err(misfit.into()),
+            Verdict::Unknown(reason) => Err(format!("cannot validate: {reason}")),
+        }
+    }
+
+    pub(crate) fn check_reading(&self, writer: &Self) -> Vec<Finding> {
+        match (&self.dynamic, &writer.dynamic) {
+            (None, None) => compatibility::check(&self.graph, &writer.graph),
+            (reader, writer) if reader == writer => Vec::new(),
+            _ => vec![Finding::undecided(".", "a dynamic reference has several targets")],
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! Whether a reader's schema accepts every value that a writer's schema allows.
+//!
+//! Each rule proves that one keyword of the reader follows from keywords of the writer. Without such
+//! a proof there is a finding. There is one exception, as in Confluent's registry: a reader may
+//! require a further property if that property has a default.
+
+mod structures;
+
+use bigdecimal::{BigDecimal, One as _};
+
+use super::graph::{Choice, Count, Graph, Limits, Node, NodeId, Types};
+use super::relations::{Relations, Set};
+use super::validator::{Validator, Verdict, is_multiple};
+use crate::error::short;
+use crate::finding::Finding;
+use crate::value::Json;
+use crate::walk::Walk;
+
+pub(super) fn check(reader: &Graph, writer: &Graph) -> Vec<Finding> {
+    let relations = Relations::new(reader, writer);
+    let mut comparison = Comparison { reader, writer, relations, walk: Walk::new() };
+    let written = comparison.set([writer.root]);
+    comparison.compare(reader.root, &written);
+    comparison.walk.finish()
+}
+
+/// The keywords of the reader's node that a visit compares.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Scope {
+    All,
+    /// All but `allOf` and references.
+    Own,
+}
+
+struct Comparison<'a> {
+    reader: &'a Graph,
+    writer: &'a Graph,
+    relations: Relations<'a>,
+    walk: Walk<'a, (Scope, NodeId, Set)>,
+}
+
+impl<'a> Comparison<'a> {
+    fn set(&mut self, ids: impl IntoIterator<Item = NodeId>) -> Set {
+        Set::of(self.writer, ids, &mut self.walk.budget)
+    }
+
+    fn enter(&mut self, scope: Scope, id: NodeId, written: &Set) -> bool {
+        id != NodeId::ANYTHING
+            && written.types != Types::NONE
+            && self.walk.spend(written.parts.len())
+            && self.walk.enter((scope, id, written.clone()))
+    }
+
+    fn compare(&mut self, id: NodeId, written: &Set) {
+        if !self.enter(Scope::All, id, written) {
+            return;
+        }
+        let (reader, budget) = (self.reader, &mut self.walk.budget);
+        if !written.parts.iter().any(|part| self.relations.is_equal(id, *part, budget)) {
+            if reader[id].has_own_keywords() {
+                self.own(id, written);
+            }
+            if self.walk.spend(reader[id].all_of.len()) {
+                for part in &reader[id].all_of {
+                    self.compare(*part, written);
+                }
+            }
+        }
+        self.walk.leave();
+    }
+
+    fn own(&mut self, id: NodeId, written: &Set) {
+        if !self.enter(Scope::Own, id, written) {
+            return;
+        }
+        let (reader, writer) = (self.reader, self.writer);
+        if self.walk.spend(reader[id].steps + written.steps(writer)) {
+            if let Some(values) = written.values(writer, &mut self.walk.budget) {
+                self.values(id, &values);
+            } else if let Some(subsets) = written.split(writer, &mut self.walk.budget) {
+                for subset in &subsets {
+                    self.own(id, subset);
+                }
+            } else if let Some(choice) = &reader[id].choice {
+                for single in written.types.each() {
+                    self.choice(choice, &written.only(single));
+                }
+            } else {
+                self.keywords(&reader[id], written);
+            }
+        }
+        self.walk.leave();
+    }
+
+    fn values(&mut self, id: NodeId, values: &[&Json]) {
+        for value in values {
+            match Validator::judge(self.reader, id, value, &mut self.walk.budget) {
+                Verdict::Valid => {}
+                Verdict::Invalid(_) => self.walk.refuse(format!(
+                    "the writer allows {}, but the reader does not",
+                    value.describe()
+                )),
+                Verdict::Unknown(reason) => self.walk.doubt(reason),
+            }
+        }
+    }
+
+    /// The set has one type, and no choice. One branch must accept all its values.
+    fn choice(&mut self, choice: &Choice, written: &Set) {
+        let mut failures = Vec::new();
+        // Most branches keep their position, so the search begins there.
+        let (start, branches) =
+            (written.latest_branch().unwrap_or(0), choice.branches.iter().enumerate());
+        for (index, branch) in branches.clone().skip(start).chain(branches.take(start)) {
+            let read = Set::of(self.reader, [*branch], &mut self.walk.budget);
+            if !read.types.meets(written.types) {
+                continue;
+            }
+            let trial = self.walk.begin_trial();
+            self.compare(*branch, written);
+            if self.walk.is_clean() {
+                self.rivals(choice, index, written);
+            }
+            let findings = self.walk.end_trial(trial);
+            if findings.is_empty() {
+                return;
+            }
+            failures.push((index, findings));
+        }
+        // The branch that is nearest to the writer's has most likely been changed.
+        let distance = |(index, findings): &(usize, Vec<Finding>)| {
+            let (branch, budget) = (choice.branches[*index], &mut self.walk.budget);
+            let is_other = self.relations.is_disjoint(branch, *index, written, budget);
+            (is_other, findings.iter().filter(|it| !it.is_undecided).count())
+        };
+        let (keyword, types, is_only) = (choice.keyword(), written.types, failures.len() == 1);
+        let (_, nearest) = failures.into_iter().min_by_key(distance).unwrap_or_default();
+        if nearest.is_empty() || (!is_only && nearest.iter().any(|it| !it.is_undecided)) {
+            self.walk.refuse(format!(
+                "no branch of the reader's {keyword} accepts all that the writer allows as {types}"
+            ));
+        }
+        self.walk.report(nearest);
+    }
+
+    /// A value that also matches a second branch of `oneOf` is invalid.
+    fn rivals(&mut self, choice: &Choice, matched: usize, written: &Set) {
+        let budget = &mut self.walk.budget;
+        let mut branches = choice.branches.iter().enumerate().filter(|_| choice.is_exclusive);
+        let is_rival = |(index, branch): &(usize, &NodeId)| {
+            *index != matched && !self.relations.is_disjoint(**branch, *index, written, budget)
+        };
+        if let Some((rival, _)) = branches.find(is_rival) {
+            let (first, second) = (matched.min(rival) + 1, matched.max(rival) + 1);
+            self.walk.doubt(format!(
+                "a value may match the branches {first} and {second} of the reader's oneOf"
+            ));
+        }
+    }
+
+    fn trial(&mut self, id: NodeId, written: &Set) -> Vec<Finding> {
+        let trial = self.walk.begin_trial();
+        self.compare(id, written);
+        self.walk.end_trial(trial)
+    }
+
+    /// The set has no choice, and its values cannot be listed.
+    fn keywords(&mut self, node: &'a Node, written: &Set) {
+        let (limits, refused) = (&node.limits, written.types.without(node.limits.types));
+        if refused != Types::NONE {
+            let accepted = limits.types;
+            self.walk.refuse(format!("the writer allows {refused}, but the reader {accepted}"));
+        }
+        let written = &written.only(limits.types);
+        if written.types == Types::NONE {
+            return;
+        }
+        if let Some(values) = &limits.values {
+            return self.walk.refuse(format!("only the reader limits the values, to {values}"));
+        }
+        if written.types.meets(Types::NUMBER) {
+            self.number(limits, written);
+        }
+        if written.types.meets(Types::STRING) {
+            self.string(limits, written);
+        }
+        if written.types.meets(Types::ARRAY) {
+            self.array(node, written);
+        }
+        if written.types.meets(Types::OBJECT) {
+            self.object(node, written);
+        }
+        self.unchanged("not", node, written, |it| it.not.as_slice());
+        self.unchanged("if, then or else", node, written, |it| {
+            it.condition.as_slice().as_flattened()
+        });
+    }
+
+    fn number(&mut self, limits: &Limits, written: &Set) {
+        let bounds = written.bounds(self.writer);
+        for bound in limits.bounds() {
+            if !bounds.iter().any(|other| other.side == bound.side && bound.includes(other)) {
+                self.walk.refuse(format!("the reader needs {bound}, but the writer does not"));
+            }
+        }
+        let Some(factor) = &limits.multiple_of else { return };
+        let one = (!written.types.meets(Types::FRACTION)).then(BigDecimal::one);
+        let factors = written.nodes(self.writer).flat_map(|it| &it.limits.multiple_of);
+        if !factors.chain(&one).any(|other| is_multiple(other, factor)) {
+            self.walk.refuse(format!(
+                "the reader needs a multiple of {factor}, but the writer does not"
+            ));
+        }
+    }
+
+    fn string(&mut self, limits: &Limits, written: &Set) {
+        self.count(limits.length, written.count(self.writer, |it| it.length), "characters");
+        if let Some(pattern) = &limits.pattern
+            && !written.nodes(self.writer).any(|node| node.limits.pattern == limits.pattern)
+        {
+            self.walk.doubt(format!("the writer lacks the reader's pattern {:?}", short(pattern)));
+        }
+    }
+
+    fn count(&mut self, read: Count, written: Count, things: &str) {
+        if read.and(written) != written {
+            self.walk.refuse(format!(
+                "the reader needs {read} {things}, but the writer allows {written} {things}"
+            ));
+        }
+    }
+
+    /// For the keywords that can only be compared for equality.
+    fn unchanged(&mut self, keyword: &str, node: &Node, written: &Set, of: fn(&Node) -> &[NodeId]) {
+        let (read, budget) = (of(node), &mut self.walk.budget);
+        let is_equal = |other: &[NodeId]| {
+            other.len() == read.len()
+                && read.iter().zip(other).all(|(a, b)| self.relations.is_equal(*a, *b, budget))
+        };
+        if !read.is_empty() && !written.nodes(self.writer).map(of).any(is_equal) {
+            self.walk.doubt(format!("the reader's {keyword} is new or has changed"));
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! The rules for arrays and objects.
+
+use std::collections::BTreeSet;
+
+use super::Comparison;
+use crate::error::{Segment, list, short};
+use crate::json_schema::graph::{Count, Node, NodeId, Types};
+use crate::json_schema::relations::Set;
+
+impl<'a> Comparison<'a> {
+    pub(super) fn array(&mut self, node: &Node, written: &Set) {
+        let (writer, limits) = (self.writer, &node.limits);
+        let mut count = written.count(writer, |it| it.item_count);
+        let closed = written.nodes(writer).filter(|it| it.items == Some(NodeId::NOTHING));
+        count.max = closed.map(|it| it.prefix_items.len()).fold(count.max, usize::min);
+        self.count(limits.item_count, count, "items");
+        let is_unique =
+            count.max <= 1 || written.nodes(writer).any(|it| it.limits.has_unique_items);
+        if limits.has_unique_items && !is_unique {
+            self.walk.refuse("only the reader needs unique items");
+        }
+        // The position behind the longest prefix stands for all further positions.
+        let prefixes = written.nodes(writer).map(|it| it.prefix_items.len());
+        let rest = prefixes.fold(node.prefix_items.len(), usize::max);
+        for index in (0..=rest).take(count.max) {
+            if let Some(id) = node.item(index).filter(|_| self.walk.spend(written.parts.len())) {
+                let items = self.set(written.nodes(writer).filter_map(|it| it.item(index)));
+                let segment = if index == rest { Segment::EachItem } else { Segment::Item(index) };
+                self.within(segment, |it| it.compare(id, &items));
+            }
+        }
+        self.contains(node, written);
+        self.unevaluated("unevaluatedItems", node.unevaluated_items);
+    }
+
+    fn contains(&mut self, node: &Node, written: &Set) {
+        let Some(id) = node.contains else { return };
+        let (needed, budget) = (node.limits.contained_count, &mut self.walk.budget);
+        let is_implied = |other: &Node| {
+            needed.and(other.limits.contained_count) == other.limits.contained_count
+                && other.contains.is_some_and(|other| self.relations.is_equal(id, other, budget))
+        };
+        if !written.nodes(self.writer).any(is_implied) {
+            self.walk.doubt("the reader's contains is new or has changed");
+        }
+    }
+
+    /// The meaning of this keyword depends on all subschemas beside it, and those are not equal.
+    fn unevaluated(&mut self, keyword: &str, id: Option<NodeId>) {
+        if id.is_some_and(|id| id != NodeId::ANYTHING) {
+            self.walk.doubt(format!("a subschema with {keyword} has changed"));
+        }
+    }
+
+    pub(super) fn object(&mut self, node: &'a Node, written: &Set) {
+        let writer = self.writer;
+        let required = written.required(writer);
+        let at_least = Count { min: required.len(), ..Count::default() };
+        let count = written.count(writer, |it| it.property_count).and(at_least);
+        self.count(node.limits.property_count, count, "properties");
+        for name in node.limits.required.iter().filter(|name| !required.contains(name)) {
+            if !self.has_default(node, name) {
+                let reason = "only the reader requires this property, and it has no default";
+                self.within(Segment::Member(name.into()), |it| it.walk.refuse(reason));
+            }
+        }
+        let declared: BTreeSet<_> =
+            written.nodes(writer).flat_map(|it| it.properties.keys()).collect();
+        for name in node.properties.keys().chain(declared.iter().copied()).collect::<BTreeSet<_>>()
+        {
+            let is_declared = declared.contains(name);
+            self.within(Segment::Member(name.into()), |it| {
+                it.property(node, name, is_declared, written);
+            });
+        }
+        self.within(Segment::EachMember, |it| it.other_properties(node, written));
+        self.dependencies(node, written, &required);
+        self.property_names(node, written);
+        self.unevaluated("unevaluatedProperties", node.unevaluated_properties);
+    }
+
+    fn has_default(&mut self, node: &Node, name: &str) -> bool {
+        let property =
+            Set::of(self.reader, node.properties.get(name).copied(), &mut self.walk.budget);
+        property.nodes(self.reader).any(|it| it.has_default)
+    }
+
+    fn property(&mut self, node: &Node, name: &str, is_declared: bool, written: &Set) {
+        if !self.walk.spend(1) {
+            return;
+        }
+        let values = written.property(self.writer, name, &mut self.walk.budget);
+        let schemas = match self.reader.property(node, name, &mut self.walk.budget) {
+            Ok(schemas) => schemas,
+            Err(reason) => return self.walk.doubt(reason),
+        };
+        for id in schemas {
+            if id == NodeId::NOTHING && values.types != Types::NONE {
+                self.walk.refuse("the writer has this property, but the reader forbids it");
+            } else if is_declared || !values.parts.is_empty() {
+                self.compare(id, &values);
+            } else if !self.trial(id, &values).is_empty() {
+                self.walk.refuse(
+                    "the property is new, and the writer's object is open, so it may have any value \
+                     here; only an object with \"additionalProperties\": false can gain properties",
+                );
+            }
+        }
+    }
+
+    /// The properties that no `properties` names.
+    fn other_properties(&mut self, node: &Node, written: &Set) {
+        let writer = self.writer;
+        for (pattern, id) in &node.pattern_properties {
+            // A node of the writer decides about the matches if it has this pattern, or none.
+            let decisive = |it: &Node| match it.pattern_properties.get(pattern) {
+                None if it.pattern_properties.is_empty() => it.additional_properties,
+                same => same.copied(),
+            };
+            if !self.walk.spend(written.parts.len()) {
+                return;
+            }
+            let values = self.set(written.nodes(writer).filter_map(decisive));
+            if written.nodes(writer).any(|it| it.pattern_properties.contains_key(pattern)) {
+                self.compare(*id, &values);
+            } else if !self.trial(*id, &values).is_empty() {
+                self.walk
+                    .doubt(format!("the reader's patternProperties gain {:?}", short(pattern)));
+            }
+        }
+        let Some(id) = node.additional_properties.filter(|id| *id != NodeId::ANYTHING) else {
+            return;
+        };
+        let (comparable, others): (Vec<_>, Vec<_>) = written.nodes(writer).partition(|it| {
+            it.pattern_properties
+                .keys()
+                .all(|pattern| node.pattern_properties.contains_key(pattern))
+        });
+        let values = self.set(comparable.iter().filter_map(|it| it.additional_properties));
+        if !others.is_empty() {
+            if !self.trial(id, &values).is_empty() {
+                self.walk.doubt("the writer has patternProperties that the reader lacks");
+            }
+        } else if id == NodeId::NOTHING && values.types != Types::NONE {
+            self.walk.refuse("the writer allows additional properties, but the reader does not");
+        } else {
+            self.compare(id, &values);
+        }
+    }
+
+    fn dependencies(&mut self, node: &'a Node, written: &Set, required: &BTreeSet<&String>) {
+        let writer = self.writer;
+        for (name, needed) in &node.limits.dependent_required {
+            if !self.walk.spend(needed.len() * written.parts.len()) || !self.may_have(written, name)
+            {
+                continue;
+            }
+            let known =
+                || written.nodes(writer).filter_map(|it| it.limits.dependent_required.get(name));
+            let is_new =
+                |it: &&String| !required.contains(it) && !known().any(|known| known.contains(*it));
+            let missing: Vec<_> = needed.iter().filter(is_new).collect();
+            if !missing.is_empty() {
+                let reason =
+                    format!("with this property, only the reader requires {}", list(missing));
+                self.within(Segment::Member(name.into()), |it| it.walk.refuse(reason));
+            }
+        }
+        for (name, id) in &node.dependent_schemas {
+            if self.may_have(written, name) {
+                let schemas = written.nodes(writer).filter_map(|it| it.dependent_schemas.get(name));
+                let objects = written.only(Types::OBJECT).and(
+                    writer,
+                    schemas.copied(),
+                    &mut self.walk.budget,
+                );
+                if !self.trial(*id, &objects).is_empty() {
+                    self.walk.doubt(format!(
+                        "the reader's dependency of {} is new or has changed",
+                        short(name)
+                    ));
+                }
+            }
+        }
+    }
+
+    fn may_have(&mut self, written: &Set, name: &str) -> bool {
+        self.walk.spend(1)
+            && written.property(self.writer, name, &mut self.walk.budget).types != Types::NONE
+    }
+
+    fn property_names(&mut self, node: &Node, written: &Set) {
+        let Some(id) = node.property_names else { return };
+        let writer = self.writer;
+        let names = self.set(written.nodes(writer).filter_map(|it| it.property_names));
+        if !self.trial(id, &names.only(Types::STRING)).is_empty() {
+            self.walk.doubt("the reader's propertyNames is new or has changed");
+        }
+    }
+
+    fn within(&mut self, segment: Segment<'a>, compare: impl FnOnce(&mut Self)) {
+        self.walk.path.push(segment);
+        compare(self);
+        self.walk.path.pop();
+    }
+}

@@ -1,0 +1,118 @@
+//! Reads the keywords of a subschema that have no subschema themselves.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+
+use bigdecimal::Signed as _;
+
+use super::draft::Draft;
+use super::graph::{Bound, Count, Limits, Types, Values};
+use crate::error::Misfit;
+use crate::value::{Json, Members};
+
+/// The members of a subschema, as its draft sees them.
+#[derive(Clone, Copy)]
+pub(super) struct Keywords<'a> {
+    pub(super) members: &'a Members,
+    pub(super) draft: Draft,
+}
+
+impl<'a> Keywords<'a> {
+    pub(super) fn get(self, keyword: &str) -> Option<&'a Json> {
+        self.members.get(keyword).filter(|_| self.draft.has(keyword))
+    }
+
+    /// Reads a keyword if it is there, and names the keyword in an error.
+    pub(super) fn read<T>(
+        self,
+        keyword: &str,
+        read: impl FnOnce(&'a Json) -> Result<T, Misfit>,
+    ) -> Result<Option<T>, Misfit> {
+        self.get(keyword).map(read).transpose().map_err(|misfit| misfit.in_member(keyword))
+    }
+
+    pub(super) fn limits(self) -> Result<Limits, Misfit> {
+        let positive = |value: &Json| {
+            let number = value.decimal().ok().filter(bigdecimal::BigDecimal::is_positive);
+            number.ok_or_else(|| value.is_not("a number above 0"))
+        };
+        let contained_min = usize::from(self.get("contains").is_some());
+        Ok(Limits {
+            types: self.read("type", types)?.unwrap_or_default(),
+            values: self.values()?,
+            minimum: self.bound("minimum", "exclusiveMinimum", Ordering::Greater)?,
+            maximum: self.bound("maximum", "exclusiveMaximum", Ordering::Less)?,
+            multiple_of: self.read("multipleOf", positive)?,
+            length: self.count("minLength", "maxLength", 0)?,
+            pattern: self.read("pattern", Json::string)?.map(str::to_owned),
+            item_count: self.count("minItems", "maxItems", 0)?,
+            has_unique_items: self.read("uniqueItems", Json::boolean)?.unwrap_or_default(),
+            contained_count: self.count("minContains", "maxContains", contained_min)?,
+            property_count: self.count("minProperties", "maxProperties", 0)?,
+            required: self.read("required", names)?.unwrap_or_default(),
+            dependent_required: self.dependent_required()?,
+        })
+    }
+
+    fn values(self) -> Result<Option<Values>, Misfit> {
+        let entry = |value: &Json| (value.canonical(), value.clone());
+        let listed = self.read("enum", Json::array)?;
+        let listed: Option<BTreeMap<_, _>> = listed.map(|it| it.iter().map(entry).collect());
+        let Some((text, constant)) = self.get("const").map(entry) else {
+            return Ok(listed.map(Values));
+        };
+        let is_listed = listed.is_none_or(|listed| listed.contains_key(&text));
+        Ok(Some(Values(is_listed.then_some((text, constant)).into_iter().collect())))
+    }
+
+    /// In the draft 4, the exclusive keyword is a flag. That form is taken in any draft.
+    fn bound(
+        self,
+        inclusive: &str,
+        exclusive: &str,
+        side: Ordering,
+    ) -> Result<Option<Bound>, Misfit> {
+        let bound = |keyword, is_exclusive| {
+            self.read(keyword, |it| Ok(Bound { value: it.decimal()?, side, is_exclusive }))
+        };
+        if let Some(Json::Bool(is_exclusive)) = self.get(exclusive) {
+            return bound(inclusive, *is_exclusive);
+        }
+        Ok(match (bound(inclusive, false)?, bound(exclusive, true)?) {
+            (Some(wider), Some(narrower)) if wider.includes(&narrower) => Some(narrower),
+            (first, second) => first.or(second),
+        })
+    }
+
+    fn count(self, min: &str, max: &str, min_default: usize) -> Result<Count, Misfit> {
+        let count = |value: &Json| value.integer().ok_or_else(|| value.is_not("a count"));
+        let (min, max) = (self.read(min, count)?, self.read(max, count)?);
+        Ok(Count { min: min.unwrap_or(min_default), max: max.unwrap_or(usize::MAX) })
+    }
+
+    /// `dependencies` mixes lists of names with subschemas.
+    fn dependent_required(self) -> Result<BTreeMap<String, BTreeSet<String>>, Misfit> {
+        let is_mixed = self.draft.has("dependencies");
+        let lists = self.read(if is_mixed { "dependencies" } else { "dependentRequired" }, |it| {
+            let lists = it.object()?.iter().filter(|(_, it)| !is_mixed || it.array().is_ok());
+            lists
+                .map(|(name, list)| {
+                    Ok((name.clone(), names(list).map_err(|it| it.in_member(name))?))
+                })
+                .collect()
+        });
+        Ok(lists?.unwrap_or_default())
+    }
+}
+
+fn types(value: &Json) -> Result<Types, Misfit> {
+    let names = value.array().unwrap_or(std::slice::from_ref(value));
+    names.iter().try_fold(Types::NONE, |types, name| {
+        let expected = || name.is_not("null, boolean, integer, number, string, array or object");
+        Ok(types.or(name.as_str().and_then(Types::named).ok_or_else(expected)?))
+    })
+}
+
+fn names(value: &Json) -> Result<BTreeSet<String>, Misfit> {
+    value.array()?.iter().map(|name| name.string().map(str::to_owned)).collect()
+}

@@ -1,0 +1,111 @@
+//! The regular expressions of a schema. They match in linear time, so they cannot look around or
+//! refer back; a value or a change that depends on such a pattern is undecided.
+
+use std::collections::HashMap;
+
+use regex::{Regex, RegexBuilder};
+
+use crate::budget::Budget;
+use crate::error::short;
+
+/// These limits bound the time and the memory for the patterns of one schema.
+const PATTERNS_MAX: usize = 1000;
+const TEXT_BYTES_MAX: usize = 64 * 1024;
+
+/// A class of Unicode, such as `\p{L}`, takes as long to compile as this much text.
+const CLASS_BYTES: usize = 256;
+
+/// The sizes that are tried in turn. At worst, each byte of a text visits the whole program.
+const SIZES: [Size; 3] = [
+    Size { compiled_bytes: 8 * 1024, steps_per_byte: 1, patterns_max: PATTERNS_MAX },
+    Size { compiled_bytes: 128 * 1024, steps_per_byte: 8, patterns_max: 200 },
+    Size { compiled_bytes: 4 * 1024 * 1024, steps_per_byte: 64, patterns_max: 8 },
+];
+
+struct Size {
+    compiled_bytes: usize,
+    steps_per_byte: usize,
+    patterns_max: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Patterns {
+    /// `None` for a pattern that does not compile.
+    compiled: HashMap<String, Option<(Regex, &'static Size)>>,
+    text_bytes: usize,
+    /// The attempts for each of the sizes.
+    attempts: [usize; SIZES.len()],
+}
+
+impl Patterns {
+    pub(super) fn add(&mut self, pattern: &str) {
+        if !self.compiled.contains_key(pattern) {
+            let compiled = self.compile(pattern);
+            self.compiled.insert(pattern.to_owned(), compiled);
+        }
+    }
+
+    fn compile(&mut self, pattern: &str) -> Option<(Regex, &'static Size)> {
+        let classes = pattern.matches(r"\p").chain(pattern.matches(r"\P")).count();
+        let text_bytes = self.text_bytes + pattern.len() + classes * CLASS_BYTES;
+        self.text_bytes = Some(text_bytes).filter(|bytes| *bytes <= TEXT_BYTES_MAX)?;
+        let mut builder = RegexBuilder::new(&translate(pattern)?);
+        builder.dfa_size_limit(SIZES[1].compiled_bytes);
+        for (size, attempts) in SIZES.iter().zip(&mut self.attempts) {
+            *attempts = Some(*attempts + 1).filter(|attempts| *attempts <= size.patterns_max)?;
+            match builder.size_limit(size.compiled_bytes).build() {
+                Err(regex::Error::CompiledTooBig(_)) => {}
+                built => return Some((built.ok()?, size)),
+            }
+        }
+        None
+    }
+
+    /// The caller notices an exhausted budget, and then ignores all results.
+    pub(super) fn is_match(
+        &self,
+        pattern: &str,
+        text: &str,
+        budget: &mut Budget,
+    ) -> Result<bool, String> {
+        budget.spend_bytes(pattern.len());
+        let Some(Some((regex, size))) = self.compiled.get(pattern) else {
+            return Err(format!(
+                "the pattern {:?} looks around, refers back, has flags, or is invalid or too large",
+                short(pattern)
+            ));
+        };
+        Ok(budget.spend(text.len() * size.steps_per_byte) && regex.is_match(text))
+    }
+}
+
+/// From the syntax of ECMAScript, in which digits and words are ASCII, and classes do not nest.
+/// `None` for flags such as `(?i)`, which can take long to compile.
+fn translate(pattern: &str) -> Option<String> {
+    let (mut translated, mut is_in_class) = (String::new(), false);
+    let mut chars = pattern.chars();
+    while let Some(char) = chars.next() {
+        match (char, is_in_class) {
+            ('\\', _) => match chars.next() {
+                Some('d') => translated.push_str("[0-9]"),
+                Some('D') => translated.push_str("[^0-9]"),
+                Some('w') => translated.push_str("[0-9A-Za-z_]"),
+                Some('W') => translated.push_str("[^0-9A-Za-z_]"),
+                Some('b') => translated.push_str(if is_in_class { r"\x08" } else { r"(?-u:\b)" }),
+                Some(literal @ ('<' | '>')) => translated.push(literal),
+                other => translated.extend(std::iter::once('\\').chain(other)),
+            },
+            ('(', false) if has_flags(chars.as_str()) => return None,
+            ('[' | '&' | '~', true) => translated.extend(['\\', char]),
+            _ => {
+                is_in_class = char == '[' || (is_in_class && char != ']');
+                translated.push(char);
+            }
+        }
+    }
+    Some(translated)
+}
+
+fn has_flags(group: &str) -> bool {
+    group.strip_prefix('?').is_some_and(|rest| !rest.starts_with([':', '<', 'P']))
+}

@@ -1,0 +1,294 @@
+//! A set of the writer's values, and two facts about a node of the reader: that it equals a node of
+//! the writer, and that it accepts no value of such a set. Each answer "no" may also mean "unknown".
+
+use std::collections::{BTreeSet, HashSet, VecDeque};
+use std::ops::Range;
+
+use bigdecimal::RoundingMode;
+
+use super::graph::{Bound, Count, Graph, Limits, Node, NodeId, Types};
+use super::validator::{Validator, Verdict};
+use crate::budget::Budget;
+use crate::value::Json;
+
+/// The levels of properties and branches in which two schemas are searched for a difference.
+const DISJOINT_DEPTH_MAX: usize = 8;
+
+/// The values of some types that each of several nodes accepts. Keywords that a method ignores, such
+/// as `not`, only make the set larger than it is, and so never make a change look compatible.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Set {
+    /// Includes the nodes of `allOf` and of references.
+    pub(super) parts: BTreeSet<NodeId>,
+    pub(super) types: Types,
+    /// Each `oneOf` that was split, with the position of the one branch that these values match.
+    chosen: Vec<(NodeId, usize)>,
+}
+
+impl Set {
+    pub(super) fn of(
+        graph: &Graph,
+        ids: impl IntoIterator<Item = NodeId>,
+        budget: &mut Budget,
+    ) -> Self {
+        Self { parts: BTreeSet::new(), types: Types::ALL, chosen: Vec::new() }
+            .and(graph, ids, budget)
+    }
+
+    pub(super) fn and(
+        mut self,
+        graph: &Graph,
+        ids: impl IntoIterator<Item = NodeId>,
+        budget: &mut Budget,
+    ) -> Self {
+        let mut waiting: Vec<_> = ids.into_iter().collect();
+        while let Some(id) = waiting.pop().filter(|_| budget.spend(1)) {
+            if id != NodeId::ANYTHING && self.parts.insert(id) {
+                self.types = self.types.and(graph[id].limits.types);
+                waiting.extend(&graph[id].all_of);
+            }
+        }
+        self
+    }
+
+    pub(super) fn only(&self, types: Types) -> Self {
+        Self { types: self.types.and(types), ..self.clone() }
+    }
+
+    /// The subsets for the branches of the first choice; `None` if the set has no choice.
+    pub(super) fn split(&self, graph: &Graph, budget: &mut Budget) -> Option<Vec<Self>> {
+        let (id, choice) =
+            self.parts.iter().find_map(|id| Some((*id, graph[*id].choice.as_ref()?)))?;
+        let mut subsets = Vec::new();
+        for (index, branch) in choice.branches.iter().enumerate() {
+            if !budget.spend(self.parts.len() + self.chosen.len()) {
+                break;
+            }
+            let mut subset = self.clone();
+            subset.parts.remove(&id);
+            subset.chosen.extend(choice.is_exclusive.then_some((id, index)));
+            subsets.push(subset.and(graph, [*branch], budget));
+        }
+        Some(subsets)
+    }
+
+    /// The position of the branch that the latest split of a `oneOf` has chosen.
+    pub(super) fn latest_branch(&self) -> Option<usize> {
+        self.chosen.last().map(|(_, position)| *position)
+    }
+
+    pub(super) fn nodes<'g>(&self, graph: &'g Graph) -> impl Iterator<Item = &'g Node> {
+        self.parts.iter().map(move |id| &graph[*id])
+    }
+
+    pub(super) fn steps(&self, graph: &Graph) -> usize {
+        self.nodes(graph).map(|node| 1 + node.steps).sum()
+    }
+
+    /// All values of the set, if they can be listed.
+    pub(super) fn values<'g>(
+        &self,
+        graph: &'g Graph,
+        budget: &mut Budget,
+    ) -> Option<Vec<&'g Json>> {
+        static CONSTANTS: [Json; 3] = [Json::Null, Json::Bool(false), Json::Bool(true)];
+        let is_constant = self.types.without(Types::NULL.or(Types::BOOLEAN)) == Types::NONE;
+        let mut values: Vec<_> = match self.nodes(graph).find_map(|it| it.limits.values.as_ref()) {
+            Some(listed) => listed.0.values().collect(),
+            None => is_constant.then(|| CONSTANTS.iter().collect())?,
+        };
+        values.retain(|value| !self.rejects(graph, value, budget));
+        Some(values)
+    }
+
+    fn rejects(&self, graph: &Graph, value: &Json, budget: &mut Budget) -> bool {
+        if budget.is_exhausted() {
+            return false;
+        }
+        let mut verdicts = self.parts.iter().map(|id| Validator::judge(graph, *id, value, budget));
+        !self.types.meets(Types::of(value)) || verdicts.any(|it| matches!(it, Verdict::Invalid(_)))
+    }
+
+    pub(super) fn count(&self, graph: &Graph, of: fn(&Limits) -> Count) -> Count {
+        self.nodes(graph).map(|node| of(&node.limits)).fold(Count::default(), Count::and)
+    }
+
+    /// The bounds of both sides. Those of integers are rounded inwards.
+    pub(super) fn bounds(&self, graph: &Graph) -> Vec<Bound> {
+        let bounds = self.nodes(graph).flat_map(|it| it.limits.bounds());
+        let rounded = |bound: &Bound| {
+            let (mode, step) = if bound.side.is_gt() {
+                (RoundingMode::Ceiling, 1)
+            } else {
+                (RoundingMode::Floor, -1)
+            };
+            let nearest = bound.value.with_scale_round(0, mode);
+            let value = if bound.allows(&nearest) { nearest } else { nearest + step };
+            Bound { value, side: bound.side, is_exclusive: false }
+        };
+        bounds
+            .map(|it| if self.types.meets(Types::FRACTION) { it.clone() } else { rounded(it) })
+            .collect()
+    }
+
+    pub(super) fn required<'g>(&self, graph: &'g Graph) -> BTreeSet<&'g String> {
+        self.nodes(graph).flat_map(|node| &node.limits.required).collect()
+    }
+
+    /// The values of a property. A node with an unusable pattern is ignored.
+    pub(super) fn property(&self, graph: &Graph, name: &str, budget: &mut Budget) -> Self {
+        budget.spend(self.parts.len());
+        let schemas = self.nodes(graph).flat_map(|node| graph.property(node, name, budget));
+        let schemas: Vec<_> = schemas.flatten().collect();
+        Self::of(graph, schemas, budget)
+    }
+}
+
+pub(super) struct Relations<'a> {
+    reader: &'a Graph,
+    writer: &'a Graph,
+    equal: HashSet<(NodeId, NodeId)>,
+    unequal: HashSet<(NodeId, NodeId)>,
+}
+
+impl<'a> Relations<'a> {
+    pub(super) fn new(reader: &'a Graph, writer: &'a Graph) -> Self {
+        Self { reader, writer, equal: HashSet::new(), unequal: HashSet::new() }
+    }
+
+    /// Whether the nodes have the same keywords, and so do all nodes that they lead to.
+    pub(super) fn is_equal(&mut self, reader: NodeId, writer: NodeId, budget: &mut Budget) -> bool {
+        let (mut waiting, mut seen) = (VecDeque::from([(reader, writer)]), HashSet::new());
+        while let Some(pair) = waiting.pop_front() {
+            if self.equal.contains(&pair) || !seen.insert(pair) {
+                continue;
+            }
+            if !budget.spend(1)
+                || self.unequal.contains(&pair)
+                || !self.expand(pair, &mut waiting, budget)
+            {
+                self.unequal.extend([pair, (reader, writer)]);
+                return false;
+            }
+        }
+        self.equal.extend(seen);
+        true
+    }
+
+    /// Compares the keywords of two nodes, and leaves their subschemas for later.
+    fn expand(
+        &self,
+        (reader_id, writer_id): (NodeId, NodeId),
+        waiting: &mut VecDeque<(NodeId, NodeId)>,
+        budget: &mut Budget,
+    ) -> bool {
+        let (reader, writer) = (&self.reader[reader_id], &self.writer[writer_id]);
+        let target = |node: &Node| match node.all_of[..] {
+            [target] if !node.has_own_keywords() => Some(target),
+            _ => None,
+        };
+        if target(reader).or(target(writer)).is_some() {
+            waiting.push_back((
+                target(reader).unwrap_or(reader_id),
+                target(writer).unwrap_or(writer_id),
+            ));
+            return true;
+        }
+        let labels = |node| Node::edges(node).map(|(keyword, name, _)| (keyword, name));
+        let is_alike = budget.spend(reader.steps.min(writer.steps))
+            && reader.limits == writer.limits
+            && reader.choice.is_some() == writer.choice.is_some()
+            && labels(reader).eq(labels(writer));
+        if is_alike {
+            waiting.extend(reader.edges().zip(writer.edges()).map(|(a, b)| (a.2, b.2)));
+        }
+        is_alike
+    }
+
+    /// Whether a branch of the reader's choice accepts no value of the writer's set.
+    pub(super) fn is_disjoint(
+        &mut self,
+        branch: NodeId,
+        position: usize,
+        written: &Set,
+        budget: &mut Budget,
+    ) -> bool {
+        // Most branches are unchanged and at their old position, so that is tried first.
+        self.equals_rival(branch, position..position + 1, written, budget)
+            || self.differ(&Set::of(self.reader, [branch], budget), written, 0, budget)
+            || self.equals_rival(branch, 0..usize::MAX, written, budget)
+    }
+
+    /// Whether the node equals a branch of a writer's `oneOf` that the set's values do not match.
+    fn equals_rival(
+        &mut self,
+        id: NodeId,
+        positions: Range<usize>,
+        written: &Set,
+        budget: &mut Budget,
+    ) -> bool {
+        let writer = self.writer;
+        written.chosen.iter().any(|(choice, taken)| {
+            let branches = writer[*choice].choice.as_ref().map_or(&[][..], |it| &it.branches);
+            let mut rivals =
+                (positions.start..positions.end.min(branches.len())).filter(|it| it != taken);
+            budget.spend(1) && rivals.any(|rival| self.is_equal(id, branches[rival], budget))
+        })
+    }
+
+    fn differ(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
+        let (reader, writer, types) = (self.reader, self.writer, read.types.and(written.types));
+        if types == Types::NONE {
+            return true;
+        }
+        if depth > DISJOINT_DEPTH_MAX || !budget.spend(read.steps(reader) + written.steps(writer)) {
+            return false;
+        }
+        let (read, written) = (read.only(types), written.only(types));
+        if let Some(values) = written.values(writer, budget) {
+            return values.iter().all(|value| read.rejects(reader, value, budget));
+        }
+        if let Some(values) = read.values(reader, budget) {
+            return values.iter().all(|value| written.rejects(writer, value, budget));
+        }
+        if types
+            .each()
+            .all(|it| self.differ_in_type(&read.only(it), &written.only(it), depth, budget))
+        {
+            return true;
+        }
+        if let Some(subsets) = read.split(reader, budget) {
+            return subsets.iter().all(|read| self.differ(read, &written, depth + 1, budget));
+        }
+        let subsets = written.split(writer, budget);
+        subsets.is_some_and(|it| {
+            it.iter().all(|written| self.differ(&read, written, depth + 1, budget))
+        })
+    }
+
+    /// Both sets have the same one type.
+    fn differ_in_type(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
+        let (reader, writer) = (self.reader, self.writer);
+        let differ_in_count = |of| {
+            let both = read.count(reader, of).and(written.count(writer, of));
+            both.min > both.max
+        };
+        match read.types {
+            Types::STRING => differ_in_count(|limits| limits.length),
+            Types::ARRAY => differ_in_count(|limits| limits.item_count),
+            Types::INTEGER | Types::FRACTION => {
+                let (ours, theirs) = (read.bounds(reader), written.bounds(writer));
+                let excludes = |a: &Bound, b: &Bound| {
+                    a.side != b.side && !(a.allows(&b.value) && b.allows(&a.value))
+                };
+                budget.spend(ours.len() * theirs.len())
+                    && ours.iter().any(|a| theirs.iter().any(|b| excludes(a, b)))
+            }
+            Types::OBJECT => read.required(reader).union(&written.required(writer)).any(|name| {
+                let read = read.property(reader, name, budget);
+                self.differ(&read, &written.property(writer, name, budget), depth + 1, budget)
+            }),
+            _ => false,
+        }
+    }
+}

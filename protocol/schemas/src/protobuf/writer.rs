@@ -1,0 +1,257 @@
+//! Writes the JSON that the reader prints, or Protobuf's own JSON, as a message.
+//!
+//! The bytes are those of Google's serializers: fields are in the order of their numbers, and
+//! implicit zeros are left out. So a key has the same partition as with those serializers.
+
+use std::collections::{BTreeMap, HashMap};
+
+use prost_types::field_descriptor_proto::Type;
+
+use super::catalog::{Catalog, Encoding, Enum, Field, Kind, Message};
+use super::well_known::Form;
+use super::wire::{self, Wire};
+use crate::error::{Misfit, list, short};
+use crate::value::{Json, Members};
+
+const NULL_VALUE: &str = "google.protobuf.NullValue";
+const VALUE: &str = "google.protobuf.Value";
+
+pub(super) struct Writer<'a> {
+    pub(super) catalog: &'a Catalog,
+}
+
+impl Writer<'_> {
+    pub(super) fn message(
+        &self,
+        message: &Message,
+        value: &Json,
+        output: &mut Vec<u8>,
+    ) -> Result<(), Misfit> {
+        match (Form::of(&message.name), value) {
+            (Form::Any, _) => self.any(value.object()?, output),
+            (Form::Unwrapped, _) => {
+                let number = if message.name == VALUE { kind_of_value(value) } else { 1 };
+                let field =
+                    message.fields.get(&number).ok_or_else(|| value.is_not(&message.name))?;
+                self.field(number, field, value, output)
+            }
+            (Form::Object, _) | (Form::Text(_), Json::Object(_)) => {
+                self.members(message, &mut value.object()?.iter(), output)
+            }
+            (Form::Text(form), _) => {
+                let expected = || value.is_not(format!("a string such as {:?}", form.example));
+                output.extend(value.as_str().and_then(form.parse).ok_or_else(expected)?);
+                Ok(())
+            }
+        }
+    }
+
+    fn members<'v>(
+        &self,
+        message: &Message,
+        members: &mut dyn Iterator<Item = (&'v String, &'v Json)>,
+        output: &mut Vec<u8>,
+    ) -> Result<(), Misfit> {
+        for (number, (field, value)) in self.fields(message, members)? {
+            self.field(number, field, value, output).map_err(|it| it.in_member(&field.name))?;
+        }
+        Ok(())
+    }
+
+    /// The fields that the members set, by number.
+    fn fields<'m, 'v>(
+        &self,
+        message: &'m Message,
+        members: &mut dyn Iterator<Item = (&'v String, &'v Json)>,
+    ) -> Result<BTreeMap<u32, (&'m Field, &'v Json)>, Misfit> {
+        let (mut fields, mut chosen) = (BTreeMap::new(), HashMap::new());
+        for (name, value) in members {
+            let Some(number) = message.numbers.get(name) else {
+                let names = list(message.fields.values().map(|field| &field.name));
+                let reason = format!("{} has no such field; it has {names}", short(&message.name));
+                return Err(Misfit::new(reason).in_member(name));
+            };
+            let field = &message.fields[number];
+            if matches!(value, Json::Null) && !self.has_null(field) {
+                continue;
+            }
+            if fields.insert(*number, (field, value)).is_some() {
+                return Err(Misfit::new("the field occurs under two names").in_member(name));
+            }
+            if let Some(rival) = field.oneof.and_then(|oneof| chosen.insert(oneof, name)) {
+                let reason = format!("{} is set too, and both are in one oneof", short(rival));
+                return Err(Misfit::new(reason).in_member(name));
+            }
+        }
+        match message.required.iter().find(|number| !fields.contains_key(number)) {
+            Some(number) => Err(Misfit::new("the field is required, but missing")
+                .in_member(&message.fields[number].name)),
+            None => Ok(fields),
+        }
+    }
+
+    /// Whether `null` is a value of the field. In other fields it means unset.
+    fn has_null(&self, field: &Field) -> bool {
+        match field.kind {
+            Kind::Message(id) => !field.is_repeated && self.catalog[id].name == VALUE,
+            Kind::Enum(id) => !field.is_repeated && self.catalog[id].name == NULL_VALUE,
+            _ => false,
+        }
+    }
+
+    fn any(&self, members: &Members, output: &mut Vec<u8>) -> Result<(), Misfit> {
+        if members.is_empty() {
+            return Ok(());
+        }
+        let url = members.get("@type").unwrap_or(&Json::Null);
+        let url = url.string().map_err(|misfit| misfit.in_member("@type"))?;
+        let inner = members.get("value").filter(|_| members.len() == 2);
+        let mut bytes = Vec::new();
+        match (url.rsplit('/').next().and_then(|name| self.catalog.message(name)), inner) {
+            (Some(message), _) if Form::is_spread_in_any(&message.name) => {
+                let mut fields = members.iter().filter(|(name, _)| *name != "@type");
+                self.members(message, &mut fields, &mut bytes)?;
+            }
+            (Some(message), Some(inner)) => {
+                self.message(message, inner, &mut bytes).map_err(|it| it.in_member("value"))?;
+            }
+            (None, Some(inner)) => bytes = inner.base64().map_err(|it| it.in_member("value"))?,
+            (Some(_), None) => return Err(Misfit::new("expected the members @type and value")),
+            (None, None) => {
+                let reason =
+                    format!("the schema lacks {}, so value must have its bytes", short(url));
+                return Err(Misfit::new(reason));
+            }
+        }
+        for (number, bytes) in [(1, url.as_bytes()), (2, &bytes)] {
+            if !bytes.is_empty() {
+                Wire::Bytes(bytes).write(number, output);
+            }
+        }
+        Ok(())
+    }
+
+    fn field(
+        &self,
+        number: u32,
+        field: &Field,
+        value: &Json,
+        output: &mut Vec<u8>,
+    ) -> Result<(), Misfit> {
+        match field.kind {
+            _ if !field.is_repeated => self.occurrence(number, field, value, output),
+            Kind::Message(id) if self.catalog[id].is_map_entry => {
+                for (key, value) in value.object()? {
+                    let entry = self.entry(&self.catalog[id], key, value);
+                    Wire::Bytes(&entry.map_err(|it| it.in_member(key))?).write(number, output);
+                }
+                Ok(())
+            }
+            _ => self.items(number, field, value.array()?, output),
+        }
+    }
+
+    fn items(
+        &self,
+        number: u32,
+        field: &Field,
+        items: &[Json],
+        output: &mut Vec<u8>,
+    ) -> Result<(), Misfit> {
+        let mut packed = Vec::new();
+        let target = if field.encoding == Encoding::Packed { &mut packed } else { &mut *output };
+        for (index, item) in items.iter().enumerate() {
+            self.occurrence(number, field, item, target).map_err(|it| it.in_item(index))?;
+        }
+        if !packed.is_empty() {
+            Wire::Bytes(&packed).write(number, output);
+        }
+        Ok(())
+    }
+
+    fn occurrence(
+        &self,
+        number: u32,
+        field: &Field,
+        value: &Json,
+        output: &mut Vec<u8>,
+    ) -> Result<(), Misfit> {
+        match (field.encoding, self.single(field.kind, value, &mut Vec::new())?) {
+            (Encoding::UnlessZero, wire) if wire.is_zero() => {}
+            (Encoding::Packed, wire) => wire.write_without_key(output),
+            (Encoding::Group, Wire::Bytes(fields)) => wire::write_group(number, fields, output),
+            (_, wire) => wire.write(number, output),
+        }
+        Ok(())
+    }
+
+    fn entry(&self, entry: &Message, key: &str, value: &Json) -> Result<Vec<u8>, Misfit> {
+        let kind = |number| entry.fields.get(&number).map_or(Kind::Unknown, |field| field.kind);
+        let key = match (kind(1), key.parse()) {
+            (Kind::Scalar(Type::Bool), Ok(flag)) => Json::Bool(flag),
+            _ => Json::String(key.to_owned()),
+        };
+        let mut bytes = Vec::new();
+        self.single(kind(1), &key, &mut Vec::new())?.write(1, &mut bytes);
+        self.single(kind(2), value, &mut Vec::new())?.write(2, &mut bytes);
+        Ok(bytes)
+    }
+
+    /// A value with a length has its bytes in the buffer.
+    fn single<'b>(
+        &self,
+        kind: Kind,
+        value: &'b Json,
+        buffer: &'b mut Vec<u8>,
+    ) -> Result<Wire<'b>, Misfit> {
+        match kind {
+            Kind::Message(id) => self.message(&self.catalog[id], value, buffer)?,
+            Kind::Scalar(Type::Bytes) => *buffer = value.base64()?,
+            Kind::Scalar(kind) => return scalar(kind, value),
+            Kind::Enum(id) => return symbol(&self.catalog[id], value),
+            Kind::Unknown => {
+                return Err(Misfit::new("no file of the schema defines the type of the field"));
+            }
+        }
+        Ok(Wire::Bytes(buffer))
+    }
+}
+
+fn scalar(scalar: Type, value: &Json) -> Result<Wire<'_>, Misfit> {
+    let wire = match scalar {
+        Type::Bool => Some(Wire::Varint(value.boolean()?.into())),
+        Type::String => Some(Wire::Bytes(value.string()?.as_bytes())),
+        Type::Float => value.float::<f32>().map(|number| Wire::Fixed32(number.to_bits())),
+        Type::Double => value.float::<f64>().map(|number| Wire::Fixed64(number.to_bits())),
+        // Protobuf's JSON has 64-bit integers and the keys of maps in strings.
+        _ => (value.integer().or_else(|| value.as_str()?.parse().ok()))
+            .and_then(|number| Wire::of_integer(scalar, number)),
+    };
+    wire.ok_or_else(|| {
+        let name = scalar.as_str_name().trim_start_matches("TYPE_").to_lowercase();
+        value.is_not(format!("a number of the type {name}"))
+    })
+}
+
+fn symbol(declared: &Enum, value: &Json) -> Result<Wire<'static>, Misfit> {
+    let number = match value {
+        Json::Null if declared.name == NULL_VALUE => Some(0),
+        Json::String(name) => declared.numbers.get(name).copied(),
+        _ => value.integer::<i32>(),
+    };
+    number
+        .and_then(|number| Wire::of_integer(Type::Int32, number.into()))
+        .ok_or_else(|| value.is_not(format!("one of {}", list(declared.numbers.keys()))))
+}
+
+/// The number of the field of `google.protobuf.Value` for this kind of JSON.
+const fn kind_of_value(value: &Json) -> u32 {
+    match value {
+        Json::Null => 1,
+        Json::Number(_) => 2,
+        Json::String(_) => 3,
+        Json::Bool(_) => 4,
+        Json::Object(_) => 5,
+        Json::Array(_) => 6,
+    }
+}
