@@ -1,4 +1,4 @@
-# Runs the commands of the steps in docs/from-kafka.md. To be sourced by ../mirror-maker.sh.
+# Runs the commands of the steps in the page $page. To be sourced by ../mirror-maker.sh and ../migrate.sh.
 
 # shellcheck shell=bash disable=SC2154 # the variables are those of ../oracle/releases.sh
 
@@ -16,18 +16,18 @@ with_addresses() { sed "s/kafka-1:9092/$kafka_address/g; s/thalweg-1:9092/$thalw
 
 commands_of_step() {
     awk -v wanted="$1." '
-        /^#/ { in_steps = ($0 == "### Steps") }
+        /^#/ { in_steps = ($0 ~ /^#+ Steps$/) }
         /^[0-9]+\. / { step = $1 }
         /^ *```/ { in_block = ($1 == "```sh"); next }
         in_steps && in_block && step == wanted
-    ' docs/from-kafka.md | with_addresses
+    ' "$page" | with_addresses
 }
 
 # become_step <number>: replaces this shell, so that a signal reaches a step of one command. Call it in a subshell.
 become_step() {
     local commands
     commands=$(commands_of_step "$1")
-    [ -n "$commands" ] || { echo "docs/from-kafka.md has no commands in step $1"; exit 1; }
+    [ -n "$commands" ] || { echo "$page has no commands in step $1"; exit 1; }
     cd "$work" || exit
     CLASSPATH="$kafka_jars/*" PATH=$work/path:$PATH exec bash -ec "$commands"
 }

@@ -43,7 +43,7 @@ pub enum StartError {
     #[error(transparent)]
     Directory(#[from] OpenDirError),
     #[error(
-        "log directory {} holds the data of Kafka, which Thalweg cannot use and has not changed: choose an empty folder with `--data-dir`, and copy the records with MirrorMaker 2",
+        "log directory {} holds the data of Kafka, which Thalweg cannot use and has not changed: choose an empty folder with `--data-dir`, and copy the records with `thalweg migrate`",
         .0.display()
     )]
     KafkasDirectory(PathBuf),
