@@ -1731,6 +1731,163 @@ tests:
               summary: 'Broker one finds damaged or missing objects in the store.'
               description: '`thalweg remote verify --records` names them. Look for an expiry rule of the bucket.'
 
+  - name: ThalwegMirrorBehind is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_migrate_lag_seconds{job="thalweg-migrate",instance="one",topic="orders"}'
+        values: '2x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegMirrorBehind
+        exp_alerts: []
+
+  - name: ThalwegMirrorBehind rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_migrate_lag_seconds{job="thalweg-migrate",instance="one",topic="orders"}'
+        values: '0+60x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegMirrorBehind
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg-migrate
+              topic: orders
+            exp_annotations:
+              summary: 'The mirror orders is more than a minute behind its source.'
+              description: 'A failover would lose the records that are not copied yet.'
+
+  - name: ThalwegMirrorStopped is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_migrate_topic_stopped{job="thalweg-migrate",instance="one",topic="orders",reason="diverged"}'
+        values: '1x10'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegMirrorStopped
+        exp_alerts: []
+
+  - name: ThalwegMirrorStopped rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_migrate_topic_stopped{job="thalweg-migrate",instance="one",topic="orders",reason="diverged"}'
+        values: '1x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegMirrorStopped
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg-migrate
+              topic: orders
+              reason: diverged
+            exp_annotations:
+              summary: 'The mirror orders has stopped: diverged.'
+              description: 'It gets no more records. Other topics go on.'
+
+  - name: ThalwegMirrorGroupsBehind is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_migrate_round_age_seconds{job="thalweg-migrate",instance="one",round="groups"}'
+        values: '5x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegMirrorGroupsBehind
+        exp_alerts: []
+
+  - name: ThalwegMirrorGroupsBehind rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_migrate_round_age_seconds{job="thalweg-migrate",instance="one",round="groups"}'
+        values: '0+60x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegMirrorGroupsBehind
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg-migrate
+              round: groups
+            exp_annotations:
+              summary: 'The copier one has not copied the offsets of groups for 10 minutes.'
+              description: 'After a failover, groups would read more records again.'
+
+  - name: ThalwegWritesAtOldSource is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_migrate_records_after_promotion{job="thalweg-migrate",instance="one",topic="orders"}'
+        values: '0x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegWritesAtOldSource
+        exp_alerts: []
+
+  - name: ThalwegWritesAtOldSource rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_migrate_records_after_promotion{job="thalweg-migrate",instance="one",topic="orders"}'
+        values: '7x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegWritesAtOldSource
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg-migrate
+              topic: orders
+            exp_annotations:
+              summary: 'The source of orders has grown after its promotion.'
+              description: 'These records are only at the source, and are not copied.'
+
+  - name: ThalwegCopierMissing is silent
+    interval: 1m
+    input_series:
+      - series: 'up{job="thalweg-migrate",instance="one"}'
+        values: '1x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegCopierMissing
+        exp_alerts: []
+
+  - name: ThalwegCopierMissing rings
+    interval: 1m
+    input_series:
+      - series: 'up{job="thalweg-migrate",instance="one"}'
+        values: '0x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegCopierMissing
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg-migrate
+            exp_annotations:
+              summary: 'The copier one does not answer.'
+              description: 'Without a copier, mirrors fall behind and no other alert shows it.'
+
+  - name: ThalwegCopierMissing rings without a target
+    interval: 1m
+    input_series:
+      - series: 'up{job="thalweg-migrate",instance="one"}'
+        values: '1x10'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: ThalwegCopierMissing
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg-migrate
+            exp_annotations:
+              summary: 'The copier one does not answer.'
+              description: 'Without a copier, mirrors fall behind and no other alert shows it.'
+
   - name: ThalwegCertificateExpires is silent
     interval: 1m
     input_series:

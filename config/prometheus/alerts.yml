@@ -1,4 +1,4 @@
-# The alerts of a broker. docs/operating/alerts.md says what to do about each; alerts.test.yml tests each one.
+# The alerts of brokers and copiers. docs/operating/alerts.md says what to do about each; alerts.test.yml tests each one.
 # severity: page needs somebody now, ticket can wait until morning.
 groups:
   - name: thalweg
@@ -450,6 +450,50 @@ groups:
         annotations:
           summary: 'Broker {{ $labels.instance }} finds damaged or missing objects in the store.'
           description: '`thalweg remote verify --records` names them. Look for an expiry rule of the bucket.'
+
+      - alert: ThalwegMirrorBehind
+        expr: 'thalweg_migrate_lag_seconds > 60'
+        for: 5m
+        labels:
+          severity: page
+        annotations:
+          summary: 'The mirror {{ $labels.topic }} is more than a minute behind its source.'
+          description: 'A failover would lose the records that are not copied yet.'
+
+      - alert: ThalwegMirrorStopped
+        expr: 'thalweg_migrate_topic_stopped > 0'
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: 'The mirror {{ $labels.topic }} has stopped: {{ $labels.reason }}.'
+          description: 'It gets no more records. Other topics go on.'
+
+      - alert: ThalwegMirrorGroupsBehind
+        expr: 'thalweg_migrate_round_age_seconds{round="groups"} > 300'
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'The copier {{ $labels.instance }} has not copied the offsets of groups for 10 minutes.'
+          description: 'After a failover, groups would read more records again.'
+
+      - alert: ThalwegWritesAtOldSource
+        expr: 'thalweg_migrate_records_after_promotion > 0'
+        labels:
+          severity: page
+        annotations:
+          summary: 'The source of {{ $labels.topic }} has grown after its promotion.'
+          description: 'These records are only at the source, and are not copied.'
+
+      - alert: ThalwegCopierMissing
+        expr: 'up{job="thalweg-migrate"} == 0 or (max_over_time(up{job="thalweg-migrate"}[1h]) unless on (job) up{job="thalweg-migrate"})'
+        for: 5m
+        labels:
+          severity: page
+        annotations:
+          summary: 'The copier {{ $labels.instance }} does not answer.'
+          description: 'Without a copier, mirrors fall behind and no other alert shows it.'
 
       - alert: ThalwegCertificateExpires
         expr: 'thalweg_certificate_expiry_timestamp_seconds - time() < 30 * 86400'

@@ -11,3 +11,8 @@ scrape_configs:
     static_configs:
       # Each broker's http_address.
       - targets: ["127.0.0.1:9644"]
+
+  # For a standby, the address in `thalweg migrate --metrics`.
+  # - job_name: thalweg-migrate
+  #   static_configs:
+  #     - targets: ["127.0.0.1:9650"]

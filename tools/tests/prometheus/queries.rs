@@ -53,7 +53,8 @@ pub fn of_alerts() -> Vec<(String, String)> {
 /// The metric of a series. The series of a histogram have a suffix.
 fn metric_of(series: &str) -> Option<&'static Metric> {
     let plain = |metric: &&&Metric| !matches!(metric.kind, Kind::Histogram(_));
-    if let Some(metric) = ALL.iter().filter(plain).find(|metric| metric.name == series) {
+    let declared = ALL.iter().chain(thalweg_migration::METRICS);
+    if let Some(metric) = declared.filter(plain).find(|metric| metric.name == series) {
         return Some(metric);
     }
     let base = ["_bucket", "_sum", "_count"].iter().find_map(|end| series.strip_suffix(end))?;
