@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once queue-kills registry-kills tiering-kills
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -75,6 +75,9 @@ chaos: ## every kind of fault on three brokers, and a checker for all that their
 
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50
 	$(TEST) --test cluster -- --include-ignored --nocapture writes_stop_briefly
+
+standby-kills: ## a standby of three brokers follows while brokers and copiers are killed, and takes over: make standby-kills N=10
+	N=$(or $(N),10) $(TEST) --test cluster -- --include-ignored --nocapture standby::
 
 registry-kills: ## rival schemas are registered at three brokers while their leader is killed: make registry-kills N=20
 	N=$(or $(N),20) $(TEST) --test cluster -- --include-ignored --nocapture registry::registrations

@@ -8,8 +8,8 @@ fetch_kafka() {
     done
     kafka_version=${KAFKA_VERSION:-$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' "$pom")}
     kafka_jars=$PWD/target/dump-tool/kafka-$kafka_version
-    # Kafka 3 brings a logger that would compete with slf4j-simple.
-    fetch_jars "$pom" "$kafka_jars" "-Dkafka.version=$kafka_version" -DexcludeArtifactIds=slf4j-reload4j
+    # Kafka 2 and 3 bring loggers that would compete with slf4j-simple.
+    fetch_jars "$pom" "$kafka_jars" "-Dkafka.version=$kafka_version" -DexcludeArtifactIds=slf4j-reload4j,slf4j-log4j12
 }
 
 # fetch_jars <pom> <folder> <options of Maven>...: does nothing if the folder has the dependencies of this pom already.
