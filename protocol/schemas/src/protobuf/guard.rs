@@ -7,6 +7,7 @@
 use std::collections::HashSet;
 
 use prost_reflect::DescriptorPool;
+use prost_types::field_descriptor_proto::Type;
 use prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
     UninterpretedOption,
@@ -103,8 +104,11 @@ impl Guard {
 
     fn fields(&mut self, scope: &str, fields: &[FieldDescriptorProto]) -> Result<(), String> {
         for field in fields {
-            self.declare(scope, field.name(), uninterpreted!(field))?;
+            let name = self.declare(scope, field.name(), uninterpreted!(field))?;
             qualify(field.extendee(), field.type_name())?;
+            if field.r#type() == Type::Bytes && !is_escaped(field.default_value()) {
+                return Err(format!("the default of {} is no string of bytes", short(&name)));
+            }
         }
         Ok(())
     }
@@ -167,6 +171,12 @@ fn check_ranges(owner: &str, mut ranges: Vec<(i32, i32)>, lowest: i32) -> Result
         free = i64::from(end) + 1;
     }
     Ok(())
+}
+
+/// Whether the text is ASCII, and none of its octal escapes exceeds a byte.
+fn is_escaped(text: &str) -> bool {
+    let is_too_large = |it: &[u8]| matches!(it, [b'\\', b'4'..=b'7', b'0'..=b'7', b'0'..=b'7']);
+    text.is_ascii() && !text.replace(r"\\", "_").as_bytes().windows(4).any(is_too_large)
 }
 
 fn is_identifier(name: &str) -> bool {

@@ -1,3 +1,5 @@
+//! Avro: identity, compatibility and encoding.
+
 use super::{
     assert_check, assert_contains, assert_refused, encode, findings, parse, round_trip, source,
 };

@@ -1,3 +1,5 @@
+//! The headers that name a schema, and the compiler's thread.
+
 use uuid::Uuid;
 
 use crate::{SchemaId, SchemaKey, on_compiler_thread, split_header};

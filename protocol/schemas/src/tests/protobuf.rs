@@ -1,3 +1,5 @@
+//! Protobuf: the printer, identity, compatibility and encoding.
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message as _;
@@ -197,6 +199,16 @@ fn mistakes_in_a_schema_are_named() {
     assert_refused(Protobuf, &injected, "is no valid name");
     let zero = changed(|it| it.message_type[0].nested_type[0].field[0].number = Some(0));
     assert_refused(Protobuf, &zero, "proto: A.B.a: ");
+}
+
+/// The library panics on these escapes.
+#[test]
+fn default_with_an_invalid_escape_is_refused() {
+    for default in [r"\777", r"\xaé"] {
+        let mut file = descriptor("message A { optional bytes b = 1; }");
+        file.message_type[0].field[0].default_value = Some(default.to_owned());
+        assert_refused(Protobuf, &base64(&file), "the default of A.b is no string of bytes");
+    }
 }
 
 #[test]
