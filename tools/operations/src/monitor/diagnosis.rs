@@ -4,6 +4,8 @@
 //! | condition | status |
 //! |---|---|
 //! | the group has no offsets and owns no partition | `NoOffsets` |
+//! | the group has no members, and a copier has committed all its offsets | `AtSource` |
+//! | it is the group in which copiers report | `KeepingUp` |
 //! | a committed offset is below the log start | `RecordsDeleted` |
 //! | a committed offset is beyond the high watermark | `BeyondEnd` |
 //! | the end of a partition is not known | `NoLeader` |
@@ -34,6 +36,7 @@ use super::history::History;
 use super::queue::{QueueRecords, Queues};
 use super::rate::Rate;
 use super::status::{Severity, Status};
+use crate::migration::PROGRESS_GROUP;
 use crate::transactions::Holds;
 use crate::values;
 
@@ -131,6 +134,10 @@ impl Diagnosed {
                 "The records of a key are delivered one at a time, so more workers do not help. Look for a record that \
                  fails or is delayed, or for a frequent key. Other keys are not held up.",
             ),
+            Status::AtSource => Some(
+                "Its lag is that of the last copied offsets. To move it, stop its consumers, run `thalweg migrate --once`, and \
+                 start them here.",
+            ),
             Status::Retrying => Some(
                 "Workers have released them or let their locks expire, or producers have delayed them. The queue delivers \
                  them when they are due.",
@@ -154,6 +161,10 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
         (group.queue.is_some(), group.queue.is_some_and(|it| it.ready == 0));
     if partitions.is_empty() {
         (Status::NoOffsets, None)
+    } else if group.is_copied && group.members.is_empty() {
+        (Status::AtSource, None)
+    } else if group.group == PROGRESS_GROUP {
+        (Status::KeepingUp, None)
     } else if let Some(worst) = deleted.max_by_key(|it| it.findings.deleted_records) {
         (Status::RecordsDeleted, Some(worst))
     } else if let Some(beyond) = all().find(|it| it.findings.is_beyond_end) {
@@ -278,6 +289,10 @@ fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String
             format!("Partition {name} waits for {transaction}")
         }
         Status::StuckPartition => format!("Partition {name} is stuck"),
+        Status::AtSource => format!("The {noun} runs at the source, and its offsets are copied"),
+        Status::KeepingUp if group.group == PROGRESS_GROUP => {
+            "The copiers of mirrors report their progress in this group".to_owned()
+        }
         Status::KeepingUp => format!("The {noun} keeps up"),
         Status::CatchingUp => format!("The {noun} is catching up"),
         Status::HotPartition => format!("Partition {name} is hot"),

@@ -7,7 +7,7 @@ use serde::Serialize;
 use thalweg_base::GroupPosition;
 use thalweg_client::{
     AssignedTopic, BrokerId, DescribedGroup, DescribedMember, DescribedOffset,
-    DescribedTopicOffsets, Offset, QueuePartition,
+    DescribedTopicOffsets, LeaderEpoch, Offset, QueuePartition,
 };
 
 use super::history::History;
@@ -39,6 +39,9 @@ pub struct Group {
     /// For a queue with a lag, its coordinator if that has a full disk.
     #[serde(skip)]
     pub full_broker: Option<i32>,
+    /// Whether a copier has committed all its offsets, so that its consumers run in another cluster.
+    #[serde(skip)]
+    pub is_copied: bool,
     pub members: Vec<Member>,
     /// In the order of the group's description.
     pub partitions: Vec<Followed>,
@@ -120,6 +123,10 @@ impl Group {
                 Followed::of(it, topic, offset, figures, holds, history)
             })
             .collect();
+        let offsets = || {
+            let partitions = it.offsets.iter().flat_map(|topic| &topic.partitions);
+            partitions.filter(|it| it.committed != Offset::NONE)
+        };
         Self {
             group: it.group.clone(),
             state: it.state.name(),
@@ -133,6 +140,8 @@ impl Group {
             rebalances: it.rebalances,
             queue: queue.map(Queue::records),
             full_broker: queue.and_then(|it| it.full_broker).map(BrokerId::get),
+            is_copied: offsets().next().is_some()
+                && offsets().all(|it| it.leader_epoch == LeaderEpoch::COPIED),
             members: it.members.iter().map(Member::of).collect(),
             partitions,
         }

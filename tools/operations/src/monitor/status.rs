@@ -28,6 +28,7 @@ pub enum Status {
     UnwrittenLetters,
     HeldByKey,
     Retrying,
+    AtSource,
 }
 
 /// The urgency of a status, from harmless to grave.
@@ -41,7 +42,7 @@ pub enum Severity {
 }
 
 impl Status {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::RecordsDeleted,
         Self::BeyondEnd,
         Self::NoLeader,
@@ -59,6 +60,7 @@ impl Status {
         Self::CatchingUp,
         Self::KeepingUp,
         Self::CaughtUp,
+        Self::AtSource,
         Self::NoOffsets,
     ];
 
@@ -83,12 +85,13 @@ impl Status {
             Self::UnwrittenLetters => "unwritten-letters",
             Self::HeldByKey => "held-by-key",
             Self::Retrying => "retrying",
+            Self::AtSource => "at-source",
         }
     }
 
     pub const fn severity(self) -> Severity {
         match self {
-            Self::NoOffsets | Self::CaughtUp | Self::KeepingUp => Severity::Fine,
+            Self::NoOffsets | Self::CaughtUp | Self::KeepingUp | Self::AtSource => Severity::Fine,
             Self::NoMembers
             | Self::Rebalancing
             | Self::CatchingUp

@@ -182,3 +182,11 @@ fn queue_has_no_hot_partition() {
     queue.partitions[1].written_per_second = Some(per_second(50));
     check(&queue, Status::SlowConsumers, None);
 }
+
+#[test]
+fn group_with_copied_offsets_runs_at_the_source() {
+    let copied = || Group { is_copied: true, ..group(&[(500, 10)]) };
+    let absent = Diagnosed::of(Group { members: Vec::new(), ..copied() });
+    assert_eq!((absent.status, absent.status.severity()), (Status::AtSource, Severity::Fine));
+    assert_eq!(Diagnosed::of(copied()).status, Status::SlowConsumers);
+}

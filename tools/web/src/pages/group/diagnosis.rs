@@ -67,7 +67,9 @@ fn detail(group: &Diagnosed) -> Markup {
         Status::NoOffsets => {
             html! { "It has no committed offset, and no member owns a partition." }
         }
-        Status::RecordsDeleted | Status::BeyondEnd | Status::FullDisk => advice(),
+        Status::RecordsDeleted | Status::BeyondEnd | Status::FullDisk | Status::AtSource => {
+            advice()
+        }
         Status::NoLeader => html! {
             "Nobody can read this partition, and its lag is not known. The "
             a href="/" { "overview" } " names the broker that is missing."

@@ -6,6 +6,7 @@ mod delete_records;
 mod draft;
 mod frame;
 mod listing;
+mod mirror;
 mod page;
 mod partitions;
 mod publish;

@@ -1,0 +1,7 @@
+//! The state of mirrors, as copiers report it in the target.
+
+mod report;
+mod status;
+
+pub use report::{CopyState, PROGRESS_GROUP, Report, Reported, reports};
+pub use status::{MigrationStatus, MirrorStatus, mirror_source, mirror_status, status};

@@ -1,0 +1,201 @@
+//! The state of each mirror, for `thalweg migrate status`, the copier's own display and the console.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::Serialize;
+use thalweg_client::{Admin, DescribedTopic, PartitionIndex, TopicId};
+use thalweg_protocol::mirror::MIRROR_SOURCE;
+
+use super::report::{CopyState, Reported, reports};
+use crate::{Failure, FailureKind, values};
+
+/// A copier reports about each topic every 5 s.
+const REPORT_AGE_MS_MAX: i64 = 30_000;
+
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct MigrationStatus {
+    /// Sorted by name.
+    pub topics: Vec<MirrorStatus>,
+    /// Groups whose offsets are no longer copied, although they still commit in the source.
+    pub groups_in_both_clusters: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct MirrorStatus {
+    pub topic: String,
+    /// The topic's setting `mirror.source`.
+    pub source: String,
+    pub state: CopyState,
+    pub partitions: usize,
+    /// The offsets that the source had beyond the mirror's ends at the last report.
+    pub lag_records: Option<i64>,
+    /// The time since the mirror is last known to have had all records of the source.
+    pub lag_ms: Option<i64>,
+    pub remaining_ms: Option<i64>,
+    pub report_age_ms: Option<i64>,
+    /// Offsets that the source has deleted before they were copied.
+    pub skipped_records: u64,
+    /// The cause of a stop or of a difference, and the next step.
+    pub problem: Option<String>,
+    #[serde(skip)]
+    pub groups_in_both: BTreeSet<String>,
+}
+
+impl MirrorStatus {
+    /// Sums up the reports about the partitions of a topic.
+    pub fn of(topic: &str, source: &str, partitions: usize, reported: &[Reported]) -> Self {
+        let reports = || reported.iter().map(|it| &it.report);
+        // An unchanged report is renewed only for one partition.
+        let report_age_ms = reported.iter().map(|it| it.age_ms).min();
+        let silence_ms = report_age_ms.filter(|age_ms| *age_ms > REPORT_AGE_MS_MAX);
+        let mut state = reports().map(|it| it.state).max().unwrap_or(CopyState::Unattended);
+        if silence_ms.is_some() {
+            state = state.max(CopyState::Unattended);
+        }
+        let lag = |it: &Reported| Some((it.report.source_end? - it.end.get()).max(0));
+        let problems = reports().filter_map(|it| Some((it.state, it.problem.as_ref()?)));
+        Self {
+            topic: topic.to_owned(),
+            source: source.to_owned(),
+            state,
+            partitions,
+            lag_records: report_age_ms.and_then(|_| reported.iter().map(lag).sum()),
+            lag_ms: reports().map(|it| it.lag_ms + silence_ms.unwrap_or(0)).max(),
+            remaining_ms: reports()
+                .filter_map(|it| it.remaining_ms)
+                .max()
+                .filter(|_| state == CopyState::Copying),
+            report_age_ms,
+            skipped_records: reports().map(|it| it.skipped).sum(),
+            problem: problems.rev().max_by_key(|it| it.0).map(|it| it.1.clone()),
+            groups_in_both: reports().flat_map(|it| it.groups_in_both.clone()).collect(),
+        }
+    }
+
+    /// The state with its figures, as a sentence without a full stop.
+    pub fn sentence(&self) -> String {
+        let span = |ms: i64| values::span(Duration::from_millis(ms.unsigned_abs()));
+        let lag = self.lag_records.map(|it| format!(", {} behind", values::count(it, "record")));
+        let lag = lag.unwrap_or_default();
+        match (self.state, self.remaining_ms, self.report_age_ms) {
+            (CopyState::Following, ..) => "It follows its source".to_owned(),
+            (CopyState::Unverified, ..) => {
+                "It follows its source, but its keys are not confirmed".to_owned()
+            }
+            (CopyState::Copying, Some(ms), _) => {
+                format!("It is being copied{lag}, about {} to go", span(ms))
+            }
+            (CopyState::Copying, ..) => format!("It is being copied{lag}"),
+            (CopyState::Paused, ..) => format!("Copying waits for uploads to the store{lag}"),
+            (CopyState::Unattended, _, Some(ms)) => {
+                format!("No copier has reported for {}", span(ms))
+            }
+            (CopyState::Unattended, ..) => "No copier has reported yet".to_owned(),
+            (state, ..) => format!("Copying has stopped ({})", state.name()),
+        }
+    }
+
+    /// One sentence for each thing that the mirror lacks, or that needs somebody to act.
+    pub fn remarks(&self) -> Vec<String> {
+        let skipped = (self.skipped_records > 0).then(|| {
+            let offsets = values::count(self.skipped_records, "offset");
+            format!("the source has deleted {offsets} before they were copied")
+        });
+        let groups = self.groups_in_both.iter().map(|group| {
+            format!(
+                "group {group} commits in both clusters; stop its consumers in one of them, and \
+                 `thalweg group delete-offsets` makes it follow the source again"
+            )
+        });
+        self.problem.clone().into_iter().chain(skipped).chain(groups).collect()
+    }
+}
+
+impl FromIterator<MirrorStatus> for MigrationStatus {
+    fn from_iter<T: IntoIterator<Item = MirrorStatus>>(topics: T) -> Self {
+        let mut topics: Vec<_> = topics.into_iter().collect();
+        topics.sort_by(|one, other| one.topic.cmp(&other.topic));
+        let groups = topics.iter().flat_map(|it| it.groups_in_both.clone()).collect();
+        Self { topics, groups_in_both_clusters: groups }
+    }
+}
+
+/// The setting `mirror.source`, if the topic is a mirror.
+pub fn mirror_source(topic: &DescribedTopic) -> Option<&str> {
+    let setting = topic.configs.iter().find(|it| it.key == MIRROR_SOURCE)?;
+    Some(setting.value.as_str()).filter(|value| !value.is_empty())
+}
+
+/// The state of the named mirrors, or of all mirrors if there are no names.
+pub async fn status(admin: &Admin, names: &[String]) -> Result<MigrationStatus, Failure> {
+    let mut topics = if names.is_empty() { admin.describe_topics().await? } else { Vec::new() };
+    topics.retain(|topic| mirror_source(topic).is_some());
+    for name in names.iter().collect::<BTreeSet<_>>() {
+        let topic = admin.describe_topic_metadata(name).await?;
+        if mirror_source(&topic).is_none() {
+            let text = format!(
+                "topic {name} is no mirror\n  hint: `thalweg migrate status` lists the mirrors"
+            );
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        topics.push(topic);
+    }
+    if topics.is_empty() {
+        return Ok(MigrationStatus::default());
+    }
+    let reports = reports(admin).await?;
+    Ok(topics.iter().filter_map(|topic| from_reports(topic, &reports)).collect())
+}
+
+/// The state of a topic; `None` if it is no mirror.
+pub async fn mirror_status(
+    admin: &Admin,
+    topic: &DescribedTopic,
+) -> Result<Option<MirrorStatus>, Failure> {
+    if mirror_source(topic).is_none() {
+        return Ok(None);
+    }
+    Ok(from_reports(topic, &reports(admin).await?))
+}
+
+fn from_reports(
+    topic: &DescribedTopic,
+    reports: &BTreeMap<(TopicId, PartitionIndex), Reported>,
+) -> Option<MirrorStatus> {
+    let reported = topic.partitions.iter().filter_map(|it| reports.get(&(topic.id, it.partition)));
+    let reported: Vec<_> = reported.cloned().collect();
+    Some(MirrorStatus::of(&topic.name, mirror_source(topic)?, topic.partitions.len(), &reported))
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_client::Offset;
+
+    use super::*;
+    use crate::migration::Report;
+
+    fn reported(state: CopyState, lag: i64, age_ms: i64) -> Reported {
+        let report = Report { state, source_end: Some(10 + lag), lag_ms: lag, ..Report::default() };
+        Reported { end: Offset::new(10), age_ms, report }
+    }
+
+    fn figures(reported: &[Reported]) -> (CopyState, Option<i64>, Option<i64>) {
+        let status = MirrorStatus::of("orders", "cluster", 2, reported);
+        (status.state, status.lag_records, status.lag_ms)
+    }
+
+    #[test]
+    fn topic_has_the_worst_state_of_its_partitions() {
+        let both = [reported(CopyState::Following, 2, 200_000), reported(CopyState::Copying, 5, 0)];
+        assert_eq!(figures(&both), (CopyState::Copying, Some(7), Some(5)));
+    }
+
+    #[test]
+    fn silence_of_the_copier_counts_as_delay() {
+        assert_eq!(figures(&[]), (CopyState::Unattended, None, None));
+        let old = [reported(CopyState::Following, 0, 40_000)];
+        assert_eq!(figures(&old), (CopyState::Unattended, Some(0), Some(40_000)));
+        assert_eq!(figures(&[reported(CopyState::Gone, 0, 40_000)]).0, CopyState::Gone);
+    }
+}
