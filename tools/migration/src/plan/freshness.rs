@@ -1,0 +1,64 @@
+//! How recent a mirror is, and whether the source may have compacted a tombstone or a marker away
+//! before it was copied.
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{Offset, TimestampMs};
+
+/// An end of the source's log, with a time at which the log had not passed it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Checked {
+    pub end: Offset,
+    pub at: TimestampMs,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Freshness {
+    /// The `delete.retention.ms` of a compacted topic.
+    pub(super) tombstone_retention_ms: Option<i64>,
+    /// The mirror has missed no tombstone and no marker below this end.
+    pub(super) checked: Option<Checked>,
+    /// The last time at which the source had nothing that the mirror lacks now.
+    pub(super) caught_up_at: Option<TimestampMs>,
+    /// The oldest read end that the mirror has not reached. A busy source never waits for the mirror.
+    goal: Option<Checked>,
+    newest: Option<Checked>,
+}
+
+impl Freshness {
+    pub(super) fn new(checked: Option<Checked>) -> Self {
+        Self { checked, ..Self::default() }
+    }
+
+    pub(super) fn source_end(&self) -> Option<Offset> {
+        self.newest.map(|it| it.end)
+    }
+
+    pub(super) fn read_end(&mut self, read: Checked) {
+        self.newest = Some(read);
+        // The end falls if the source has lost records that were not copied.
+        self.goal = Some(self.goal.filter(|goal| goal.end <= read.end).unwrap_or(read));
+    }
+
+    pub(super) fn reach(&mut self, now: TimestampMs, mirror_end: Offset) {
+        let is_reached = |it: &Checked| it.end <= mirror_end;
+        let Some(reached) = self.newest.filter(is_reached).or(self.goal.filter(is_reached)) else {
+            return;
+        };
+        self.goal = self.newest.filter(|it| !is_reached(it));
+        self.caught_up_at = Some(reached.at);
+        if !self.is_unverified(now) {
+            self.checked = Some(reached);
+        }
+    }
+
+    /// A tombstone expires a retention after it was written at the earliest, so only offsets
+    /// above the checked end are in doubt.
+    pub(super) fn is_unverified(&self, now: TimestampMs) -> bool {
+        let Some(retention_ms) = self.tombstone_retention_ms else { return false };
+        let Some(checked) = self.checked else { return true };
+        if planted(Defect::TrustLateCopy) {
+            return false;
+        }
+        now.since(checked.at) > retention_ms && self.source_end().is_some_and(|it| it > checked.end)
+    }
+}

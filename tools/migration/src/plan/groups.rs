@@ -1,0 +1,191 @@
+//! One round for the offsets of groups: the order of its reads, its wait, and its commits.
+//!
+//! Our offsets are read first, and each commit names the offset that it replaces. So a copier
+//! that stalls cannot overwrite a later commit. The source's ends are read last, so they cover the
+//! output that the groups have written before their commits. After a failover, a group may then
+//! repeat output, but loses none.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
+
+use super::messages::MirrorState;
+
+/// The longest wait for the mirrors. A long transaction must not hold up all groups for ever.
+const WAIT_MS_MAX: i64 = 60_000;
+
+/// A group, and a partition of a mirror.
+pub type GroupKey = (String, TopicPartition);
+
+/// The offset of a group in the target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OurOffset {
+    pub offset: Offset,
+    pub commit_time: TimestampMs,
+    /// Whether a copier has committed it, and not a consumer.
+    pub is_copied: bool,
+}
+
+/// The offset of a group in the source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SourceOffset {
+    pub offset: Offset,
+    pub metadata: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupCommit {
+    pub group: String,
+    pub partition: TopicPartition,
+    pub offset: Offset,
+    pub metadata: String,
+    /// The commit is valid only over this offset.
+    pub replaces: Option<OurOffset>,
+}
+
+/// The result of a round.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GroupCommits {
+    /// Sorted by group.
+    pub commits: Vec<GroupCommit>,
+    /// The mirrors that have not reached the source's end within a minute.
+    pub behind: Vec<TopicPartition>,
+    /// The offsets that stay below the source's, because the mirror is behind or does not respond.
+    pub inexact: Vec<GroupKey>,
+    /// The source's offsets that are not copied, because a consumer has committed in the target.
+    pub moved: Vec<(GroupKey, Offset)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum GroupStep {
+    /// Call [`GroupRound::ours_read`].
+    ReadOurs,
+    /// Call [`GroupRound::source_read`].
+    ReadSource,
+    /// Call [`GroupRound::ends_read`].
+    ReadEnds,
+    /// Send an empty append to each partition, and pass the results to [`GroupRound::confirmed`]
+    /// or [`GroupRound::forget`]. Pause before this step is repeated.
+    Confirm(Vec<TopicPartition>),
+    /// The last step.
+    Commit(GroupCommits),
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct GroupRound {
+    is_exact: bool,
+    ours: Option<BTreeMap<GroupKey, OurOffset>>,
+    source: Option<BTreeMap<GroupKey, SourceOffset>>,
+    /// The time at which the ends were read, and the ends that the mirrors have not reached.
+    ends: Option<(TimestampMs, BTreeMap<TopicPartition, Offset>)>,
+    high_watermarks: BTreeMap<TopicPartition, Offset>,
+}
+
+impl GroupRound {
+    /// An exact round also commits equal offsets, so that the late commit of another copier is
+    /// refused.
+    pub fn new(is_exact: bool) -> Self {
+        let mut round = Self { is_exact, ..Self::default() };
+        if planted(Defect::SkipEqualCommit) {
+            round.is_exact = false;
+        }
+        round
+    }
+
+    pub fn ours_read(&mut self, offsets: BTreeMap<GroupKey, OurOffset>) {
+        self.ours = Some(offsets);
+    }
+
+    /// Takes the offsets in mirrors that have not stopped.
+    pub fn source_read(&mut self, offsets: BTreeMap<GroupKey, SourceOffset>) {
+        self.source = Some(offsets);
+    }
+
+    /// Takes the source's high watermarks for all mirrors that have not stopped. A mirror whose last
+    /// stable offset is known to have reached that end may be left out.
+    pub fn ends_read(&mut self, now: TimestampMs, mut ends: BTreeMap<TopicPartition, Offset>) {
+        if planted(Defect::CommitBeforeOutput) {
+            ends.clear();
+        }
+        self.ends = Some((now, ends));
+    }
+
+    /// Takes the response to an empty append that this round has asked for.
+    pub fn confirmed(&mut self, partition: TopicPartition, mirror: MirrorState) {
+        self.high_watermarks.insert(partition, mirror.high_watermark);
+        if let Some((_, ends)) = &mut self.ends
+            && ends.get(&partition).is_some_and(|end| mirror.last_stable >= *end)
+        {
+            ends.remove(&partition);
+        }
+    }
+
+    /// Leaves out a partition that has stopped, or is no mirror any more.
+    pub fn forget(&mut self, partition: TopicPartition) {
+        if let Some(source) = &mut self.source {
+            source.retain(|(_, other), _| *other != partition);
+        }
+        if let Some((_, ends)) = &mut self.ends {
+            ends.remove(&partition);
+        }
+    }
+
+    pub fn step(&self, now: TimestampMs) -> GroupStep {
+        let mut first_read = GroupStep::ReadOurs;
+        if planted(Defect::ReadSourceOffsetFirst) {
+            first_read = self.source.as_ref().map_or(GroupStep::ReadSource, |_| first_read);
+        }
+        let Some(ours) = &self.ours else { return first_read };
+        let Some(source) = &self.source else { return GroupStep::ReadSource };
+        let mut result = GroupCommits::default();
+        let mut due = Vec::new();
+        for (key, theirs) in source {
+            match ours.get(key) {
+                Some(ours) if !ours.is_copied => result.moved.push((key.clone(), theirs.offset)),
+                Some(ours) if ours.offset == theirs.offset && !self.is_exact => {}
+                replaces => due.push((key, theirs, replaces.copied())),
+            }
+        }
+        if due.is_empty() {
+            return GroupStep::Commit(result);
+        }
+        let Some((read_at, ends)) = &self.ends else { return GroupStep::ReadEnds };
+        let unknown = due.iter().map(|(key, ..)| key.1);
+        let unknown = unknown.filter(|it| !self.high_watermarks.contains_key(it));
+        let awaited: BTreeSet<_> = unknown.chain(ends.keys().copied()).collect();
+        if !awaited.is_empty() && now.since(*read_at).abs() < WAIT_MS_MAX {
+            return GroupStep::Confirm(awaited.into_iter().collect());
+        }
+        result.behind = ends.keys().copied().collect();
+        for (key, theirs, replaces) in due {
+            self.commit(key, theirs, replaces, &mut result);
+        }
+        GroupStep::Commit(result)
+    }
+
+    fn commit(
+        &self,
+        key: &GroupKey,
+        theirs: &SourceOffset,
+        replaces: Option<OurOffset>,
+        result: &mut GroupCommits,
+    ) {
+        let (group, partition) = key.clone();
+        let Some(high_watermark) = self.high_watermarks.get(&partition) else {
+            return result.inexact.push(key.clone());
+        };
+        let mut offset = theirs.offset.min(*high_watermark);
+        if planted(Defect::CommitBeyondMirror) {
+            offset = theirs.offset;
+        }
+        // An offset beyond the source's own end is as exact as it can be.
+        if offset < theirs.offset && result.behind.binary_search(&partition).is_ok() {
+            result.inexact.push(key.clone());
+        }
+        if self.is_exact || replaces.is_none_or(|ours| ours.offset != offset) {
+            let metadata = theirs.metadata.clone();
+            result.commits.push(GroupCommit { group, partition, offset, metadata, replaces });
+        }
+    }
+}

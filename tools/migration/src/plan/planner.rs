@@ -1,0 +1,484 @@
+//! Plans the copying of one partition: fetches from the source, appends to the mirror, deletions.
+//!
+//! Keeps one request to each side in flight. Only the mirror's log decides where copying
+//! continues, so any number of planners may work on one partition.
+//!
+//! ```text
+//! Locating  -> Searching: the mirror's leader has confirmed its end
+//! Searching -> Reading:   the mirror's last batch with records is found, or the log has none
+//! Reading   -> Locating:  any failure on either side, or 10 s without a response of the source
+//! Reading   -> Halted:    the source contradicts the mirror
+//! ```
+//!
+//! Invariants: the queued pieces continue the mirror without a gap; a deletion names an offset
+//! that the mirror has committed, and that the source had deleted before a confirmation.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
+use thalweg_protocol::batch::Batch;
+use thalweg_protocol::{Offset, TimestampMs};
+
+use super::freshness::{Checked, Freshness};
+use super::messages::{
+    FetchId, MirrorState, SourceAnswer, SourceRequest, TargetAnswer, TargetRequest,
+};
+use super::overlap::{Agreement, Overlap};
+use super::reading::{Fault, Piece, Reading, Taken};
+use super::stop::Stop;
+
+/// After this time without a response, the source may have been created again unnoticed.
+const SILENCE_MS_MAX: i64 = 10_000;
+/// No fetch begins while this much waits for an append.
+const QUEUED_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Pieces are copied into one append up to this size. Larger pieces are sent as they were fetched.
+const MERGED_BYTES_MAX: usize = 512 * 1024;
+const PAUSE_MS_MIN: i64 = 20;
+const PAUSE_MS_MAX: i64 = 1_000;
+/// The pause before a damaged batch is fetched again.
+const DAMAGE_PAUSE_MS: i64 = 5_000;
+
+/// The findings of earlier copiers about a partition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Resume {
+    pub checked: Option<Checked>,
+    /// If so, copying continues only after an equal record was found on both sides.
+    pub was_diverged: bool,
+}
+
+/// The totals of a planner's own appends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Copied {
+    pub bytes: u64,
+    pub records: u64,
+    /// Offsets that the source has deleted before they were copied.
+    pub skipped: u64,
+}
+
+/// The state of a partition as its planner knows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Progress {
+    /// The mirror's committed offsets; `None` until its leader has responded.
+    pub mirror: Option<MirrorState>,
+    pub source_start: Offset,
+    pub source_end: Option<Offset>,
+    /// Whether the source has confirmed the overlap, and nothing has failed since.
+    pub is_following: bool,
+    /// The last time at which the source had nothing that the mirror lacks now.
+    pub caught_up_at: Option<TimestampMs>,
+    pub checked: Option<Checked>,
+    /// Whether the mirror of a compacted topic may have missed a tombstone or a marker.
+    pub is_unverified: bool,
+    pub stop: Option<Stop>,
+    pub copied: Copied,
+}
+
+#[derive(Clone, Debug, Default)]
+enum Phase {
+    #[default]
+    Locating,
+    /// The batch before this offset may be the last with records.
+    Searching(Offset),
+    Reading(Reading),
+    /// The source is in doubt, and the pieces that were fetched before are still appended.
+    Draining,
+    Halted,
+}
+
+/// The request that is in flight to the mirror.
+#[derive(Clone, Debug)]
+enum Sent {
+    /// With the source's log start as it was known before the request.
+    Confirm(Offset),
+    Read,
+    Append(Piece, usize),
+    Delete(Offset),
+}
+
+/// A time in which a side gets no request.
+#[derive(Clone, Copy, Debug, Default)]
+struct Pause {
+    since: Option<TimestampMs>,
+    length_ms: i64,
+}
+
+impl Pause {
+    /// Begins a pause that is twice as long as the last pause.
+    fn back_off(&mut self, now: TimestampMs) {
+        *self = Self::of(now, (2 * self.length_ms).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX));
+    }
+
+    const fn of(now: TimestampMs, length_ms: i64) -> Self {
+        Self { since: Some(now), length_ms }
+    }
+
+    /// A clock that is set back ends the pause.
+    fn lasts(self, now: TimestampMs) -> bool {
+        self.since.is_some_and(|since| (0..self.length_ms).contains(&now.since(since)))
+    }
+}
+
+/// The planner of one partition. Poll both sides after each answer, and a few times a second.
+#[derive(Clone, Debug, Default)]
+pub struct Planner {
+    phase: Phase,
+    /// The high watermark is the end that this planner has committed or located.
+    mirror: Option<MirrorState>,
+    queue: VecDeque<Piece>,
+    /// The request in flight to the source, with the time at which it was made.
+    fetch: Option<(FetchId, TimestampMs)>,
+    fetches: u64,
+    /// The last response of the source in this reading.
+    heard_at: Option<TimestampMs>,
+    sent: Option<Sent>,
+    source_start: Offset,
+    /// The source had deleted below this offset while the topic was still a mirror.
+    confirmed_start: Offset,
+    /// All in-sync replicas have deleted below this offset. The log start in a response is only
+    /// that of the leader.
+    deleted_end: Offset,
+    source_pause: Pause,
+    target_pause: Pause,
+    /// The pause before a last stable offset below the end is read again.
+    stable_pause: Pause,
+    freshness: Freshness,
+    needs_proof: bool,
+    /// Set only by planted defects.
+    skips_overlap: bool,
+    stop: Option<Stop>,
+    copied: Copied,
+}
+
+impl Planner {
+    pub fn new(resume: Resume) -> Self {
+        let freshness = Freshness::new(resume.checked);
+        Self { freshness, needs_proof: resume.was_diverged, ..Self::default() }
+    }
+
+    /// Sets the `delete.retention.ms` of a compacted topic, or `None` for other topics.
+    pub const fn set_tombstone_retention(&mut self, retention_ms: Option<i64>) {
+        self.freshness.tombstone_retention_ms = retention_ms;
+    }
+
+    /// Both sides had the same keys below this end of the source, which was read at that time.
+    pub const fn keys_compared(&mut self, checked: Checked) {
+        self.freshness.checked = Some(checked);
+    }
+
+    pub fn progress(&self, now: TimestampMs) -> Progress {
+        Progress {
+            mirror: self.mirror,
+            source_start: self.source_start,
+            source_end: self.freshness.source_end(),
+            is_following: self.is_following(),
+            caught_up_at: self.freshness.caught_up_at,
+            checked: self.freshness.checked,
+            is_unverified: self.freshness.is_unverified(now),
+            stop: self.stop,
+            copied: self.copied,
+        }
+    }
+
+    /// Whether the source has confirmed the overlap, and nothing has failed since.
+    pub const fn is_following(&self) -> bool {
+        matches!(&self.phase, Phase::Reading(reading) if !reading.is_comparing())
+    }
+
+    /// Whether the source has ever confirmed the overlap to this planner.
+    pub fn is_confirmed(&self) -> bool {
+        self.freshness.source_end().is_some()
+    }
+
+    /// Whether fetches wait until the mirror has taken more of the fetched batches.
+    pub fn is_backed_up(&self) -> bool {
+        self.queue.iter().map(|piece| piece.batches.len()).sum::<usize>() >= QUEUED_BYTES_MAX
+    }
+
+    /// The next request to the source, if none is in flight.
+    pub fn poll_source(&mut self, now: TimestampMs) -> Option<(FetchId, SourceRequest)> {
+        if self.fetch.is_some() || self.source_pause.lasts(now) || self.is_backed_up() {
+            return None;
+        }
+        if self.was_silent(now) {
+            self.check_again();
+        }
+        let Phase::Reading(reading) = &self.phase else { return None };
+        self.fetches += 1;
+        self.fetch = Some((FetchId(self.fetches), now));
+        Some((FetchId(self.fetches), reading.request()))
+    }
+
+    /// Gives up the request in flight to the source, so that it can be sent with other partitions.
+    pub const fn withdraw_fetch(&mut self) {
+        self.fetch = None;
+    }
+
+    pub fn source_answered(&mut self, now: TimestampMs, id: FetchId, answer: SourceAnswer) {
+        let Some((_, asked_at)) = self.fetch.take_if(|(pending, _)| *pending == id) else { return };
+        if self.was_silent(now) {
+            return self.check_again();
+        }
+        let Phase::Reading(reading) = &mut self.phase else { return };
+        self.heard_at = Some(now);
+        match reading.take(answer) {
+            Ok(None) => {}
+            Ok(Some(taken)) => {
+                let position = reading.position();
+                self.take(now, asked_at, taken);
+                self.stop.take_if(|stop| match *stop {
+                    Stop::Damaged { offset } | Stop::Ancient { offset } => offset < position,
+                    _ => false,
+                });
+            }
+            Err(Fault::Doubt) => {
+                self.source_pause.back_off(now);
+                self.doubt_source();
+            }
+            Err(Fault::Stop(stop)) if stop.is_divergence() => self.diverge(stop),
+            Err(Fault::Stop(stop)) => {
+                (self.stop, self.source_pause) = (Some(stop), Pause::of(now, DAMAGE_PAUSE_MS));
+            }
+        }
+    }
+
+    /// Compares the overlap again. Call it when the source's leader, epoch or connection changes.
+    pub fn doubt_source(&mut self) {
+        if planted(Defect::IgnoreSourceElection) {
+            return;
+        }
+        self.check_again();
+    }
+
+    fn was_silent(&self, now: TimestampMs) -> bool {
+        self.heard_at.is_some_and(|heard_at| now.since(heard_at).abs() > SILENCE_MS_MAX)
+    }
+
+    fn check_again(&mut self) {
+        (self.fetch, self.heard_at) = (None, None);
+        if let Phase::Reading(reading) = &mut self.phase
+            && !reading.rewind()
+        {
+            self.phase = Phase::Draining;
+        }
+    }
+
+    fn take(&mut self, now: TimestampMs, asked_at: TimestampMs, taken: Taken) {
+        match taken.agreement {
+            Some(Agreement::Equal) => self.needs_proof = false,
+            Some(_) if self.needs_proof => return self.diverge(Stop::StillDiverged),
+            Some(Agreement::CompactedAway) => self.freshness.checked = None,
+            Some(Agreement::Deleted) | None => {}
+        }
+        self.source_pause = Pause::default();
+        self.source_start = taken.source_start;
+        self.queue.extend(taken.piece);
+        self.freshness.read_end(Checked { end: taken.source_end, at: asked_at });
+        self.freshness.reach(now, self.end());
+    }
+
+    fn diverge(&mut self, stop: Stop) {
+        self.halt();
+        self.stop = Some(stop);
+    }
+
+    /// Drops the fetched batches, and makes no more requests.
+    pub fn halt(&mut self) {
+        self.queue.clear();
+        (self.phase, self.fetch) = (Phase::Halted, None);
+    }
+
+    fn end(&self) -> Offset {
+        self.mirror.map_or(Offset::ZERO, |mirror| mirror.high_watermark)
+    }
+
+    /// The next request to the mirror, if none is in flight. Each request must get one answer.
+    pub fn poll_target(&mut self, now: TimestampMs) -> Option<TargetRequest> {
+        if self.sent.is_some() || self.target_pause.lasts(now) {
+            return None;
+        }
+        if matches!(self.phase, Phase::Draining) && self.queue.is_empty() {
+            self.locate_again();
+        }
+        let (sent, request) = match self.phase {
+            Phase::Locating => (Sent::Confirm(Offset::ZERO), TargetRequest::Confirm),
+            Phase::Searching(end) => (Sent::Read, TargetRequest::Read { offset: end.plus(-1) }),
+            Phase::Reading(_) | Phase::Draining => {
+                self.deletion().or_else(|| self.append()).or_else(|| self.stable_check(now))?
+            }
+            Phase::Halted => return None,
+        };
+        self.sent = Some(sent);
+        Some(request)
+    }
+
+    /// Deletions come before appends, so that a mirror is empty when the source's gap is appended.
+    fn deletion(&self) -> Option<(Sent, TargetRequest)> {
+        let MirrorState { mut log_start, high_watermark: end, .. } = self.mirror?;
+        if self.queue.front().is_some_and(|piece| piece.is_overtaken) {
+            // A next leader that still has records would append the gap without a seal.
+            log_start = log_start.min(self.deleted_end);
+        }
+        let mut is_due = self.source_start.min(end) > log_start;
+        if planted(Defect::AppendBeforeDeleting) {
+            is_due &= self.source_start <= end;
+        }
+        if !is_due {
+            return None;
+        }
+        let mut before = self.confirmed_start.min(end);
+        if planted(Defect::DeleteUnconfirmed) {
+            before = self.source_start.min(end);
+        }
+        Some(if before > log_start {
+            (Sent::Delete(before), TargetRequest::Delete { before })
+        } else {
+            (Sent::Confirm(self.source_start), TargetRequest::Confirm)
+        })
+    }
+
+    fn append(&mut self) -> Option<(Sent, TargetRequest)> {
+        let mut piece = self.queue.pop_front()?;
+        let mut parts = vec![std::mem::take(&mut piece.batches)];
+        let mut bytes = parts[0].len();
+        while let Some(next) = self
+            .queue
+            .pop_front_if(|it| !it.is_overtaken && bytes + it.batches.len() <= MERGED_BYTES_MAX)
+        {
+            bytes += next.batches.len();
+            piece.end = next.end;
+            piece.records += next.records;
+            parts.push(next.batches);
+        }
+        let batches = if parts.len() == 1 { parts.remove(0) } else { Bytes::from(parts.concat()) };
+        let Piece { expected_end, end, .. } = piece;
+        Some((Sent::Append(piece, bytes), TargetRequest::Append { expected_end, batches, end }))
+    }
+
+    /// The last stable offset may pass a marker only after the response to its append.
+    fn stable_check(&self, now: TimestampMs) -> Option<(Sent, TargetRequest)> {
+        let mirror = self.mirror?;
+        (mirror.last_stable < mirror.high_watermark && !self.stable_pause.lasts(now))
+            .then_some((Sent::Confirm(self.source_start), TargetRequest::Confirm))
+    }
+
+    pub fn target_answered(&mut self, now: TimestampMs, answer: TargetAnswer) {
+        let sent = self.sent.take();
+        match (sent, answer) {
+            _ if matches!(self.phase, Phase::Halted) => {}
+            (Some(Sent::Confirm(start)), TargetAnswer::Appended(mirror)) => {
+                self.confirmed(now, start, mirror);
+            }
+            (Some(Sent::Read), TargetAnswer::Read(batches)) => self.search(now, &batches),
+            (Some(Sent::Append(piece, bytes)), TargetAnswer::Appended(mirror)) => {
+                self.appended(now, &piece, bytes, mirror);
+            }
+            (Some(Sent::Delete(before)), TargetAnswer::Deleted) => {
+                self.deleted_end = before;
+                if let Some(mirror) = &mut self.mirror {
+                    mirror.log_start = before;
+                }
+            }
+            _ => self.target_failed(now),
+        }
+    }
+
+    fn target_failed(&mut self, now: TimestampMs) {
+        if planted(Defect::SkipRecheck) {
+            self.skips_overlap |= self.is_following();
+        }
+        self.target_pause.back_off(now);
+        self.locate_again();
+    }
+
+    fn locate_again(&mut self) {
+        self.queue.clear();
+        (self.phase, self.fetch, self.heard_at) = (Phase::Locating, None, None);
+        (self.source_start, self.confirmed_start) = (Offset::ZERO, Offset::ZERO);
+        self.deleted_end = Offset::ZERO;
+    }
+
+    fn confirmed(&mut self, now: TimestampMs, source_start: Offset, mirror: MirrorState) {
+        // Another copier may have appended, too.
+        let continues =
+            !matches!(self.phase, Phase::Locating) && mirror.high_watermark == self.end();
+        self.update(now, mirror, mirror.high_watermark);
+        if mirror.is_full {
+            return;
+        }
+        if continues {
+            self.confirmed_start = source_start;
+        } else {
+            self.locate_again();
+            self.search_below(mirror.high_watermark);
+        }
+    }
+
+    fn appended(&mut self, now: TimestampMs, piece: &Piece, bytes: usize, mirror: MirrorState) {
+        self.copied.bytes += bytes as u64;
+        self.copied.records += piece.records;
+        self.copied.skipped += piece.skipped;
+        self.target_pause = Pause::default();
+        self.update(now, mirror, piece.end);
+        self.freshness.reach(now, piece.end);
+    }
+
+    /// Stores the mirror's offsets as far as `end`, and pauses while the mirror is full.
+    fn update(&mut self, now: TimestampMs, mirror: MirrorState, end: Offset) {
+        self.mirror = Some(MirrorState {
+            log_start: mirror.log_start.min(end),
+            high_watermark: end,
+            last_stable: mirror.last_stable.min(end),
+            is_full: mirror.is_full,
+        });
+        self.stable_pause = Pause::of(now, PAUSE_MS_MAX);
+        if mirror.is_full {
+            self.target_pause = Pause::of(now, PAUSE_MS_MAX);
+            self.locate_again();
+        }
+    }
+
+    fn search_below(&mut self, offset: Offset) {
+        if planted(Defect::SkipOverlap) {
+            self.skips_overlap = true;
+        }
+        let has_batches = self.mirror.is_some_and(|mirror| mirror.log_start < offset);
+        self.phase = if has_batches && !std::mem::take(&mut self.skips_overlap) {
+            Phase::Searching(offset)
+        } else {
+            Phase::Reading(Reading::new(self.end(), Overlap::default()))
+        };
+    }
+
+    fn search(&mut self, now: TimestampMs, batches: &Bytes) {
+        let Phase::Searching(end) = self.phase else { return };
+        let is_valid = |it: &Batch| it.header.base_offset < end && it.verify_checksum().is_ok();
+        let Some(batch) = Batch::decode(batches).ok().filter(is_valid) else {
+            return self.target_failed(now);
+        };
+        match Overlap::of(&batch) {
+            Some(overlap) => self.phase = Phase::Reading(Reading::new(self.end(), overlap)),
+            None => self.search_below(batch.header.base_offset),
+        }
+    }
+
+    pub fn check_invariants(&self) -> Result<(), Violation> {
+        let mut end = match &self.sent {
+            Some(Sent::Append(piece, _)) => piece.end,
+            _ => self.end(),
+        };
+        for piece in &self.queue {
+            let (begin, piece_end) = (piece.expected_end, piece.end);
+            invariant!(begin == end && begin < piece_end, "pieces continue the mirror", begin, end);
+            end = piece_end;
+        }
+        if let Some(Sent::Delete(before)) = self.sent {
+            let (end, start) = (self.end(), self.source_start);
+            let is_allowed = before <= end && before <= start;
+            invariant!(is_allowed, "a deletion follows the source", before, end, start);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,252 @@
+//! One uninterrupted pass over a partition of the source: first the overlap, then new batches.
+//!
+//! Checks headers and checksums, and decodes only the records of the overlap.
+//!
+//! ```text
+//!     mirror   | 40 41 | 42 43 |
+//!     source   | 40 41 | 42 43 | 44 45 |  gap  | 50 51 |
+//!                      ^ overlap       piece 1         piece 2
+//! ```
+
+use bytes::Bytes;
+use thalweg_protocol::Offset;
+use thalweg_protocol::batch::{Batch, BatchReader, MAGIC, cut_below};
+
+use super::messages::{SourceAnswer, SourceRequest};
+use super::overlap::{Agreement, Overlap};
+use super::stop::Stop;
+
+/// The position of the format's number, in the batches of all releases of Kafka.
+const MAGIC_POSITION: usize = 16;
+
+#[derive(Clone, Debug)]
+pub(super) struct Reading {
+    /// The next offset to fetch.
+    position: Offset,
+    /// The mirror's end once all pieces are appended.
+    end: Offset,
+    /// `None` once the source has confirmed it.
+    overlap: Option<Overlap>,
+    source_start: Offset,
+    next: Next,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Next {
+    Fetch,
+    /// The source's high watermark is below the mirror's end. Only a fetch at that end tells a
+    /// truncated log from a new leader.
+    ProbeEnd,
+    /// The source has called this offset out of range.
+    Bounds(Offset),
+}
+
+/// Whole batches that continue the mirror, with the gaps before them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Piece {
+    pub(super) expected_end: Offset,
+    pub(super) end: Offset,
+    pub(super) batches: Bytes,
+    pub(super) records: u64,
+    /// Whether the source has deleted beyond the expected end.
+    pub(super) is_overtaken: bool,
+    /// Offsets that the source has deleted before they were copied.
+    pub(super) skipped: u64,
+}
+
+/// The result of a fetch that has passed the overlap.
+#[derive(Debug)]
+pub(super) struct Taken {
+    /// Present if this fetch has ended the comparison.
+    pub(super) agreement: Option<Agreement>,
+    pub(super) piece: Option<Piece>,
+    pub(super) source_start: Offset,
+    pub(super) source_end: Offset,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    /// The source may have another history now.
+    Doubt,
+    Stop(Stop),
+}
+
+impl From<Stop> for Fault {
+    fn from(stop: Stop) -> Self {
+        Self::Stop(stop)
+    }
+}
+
+impl Reading {
+    pub(super) fn new(mirror_end: Offset, overlap: Overlap) -> Self {
+        Self {
+            position: overlap.first_offset().unwrap_or(mirror_end),
+            end: mirror_end,
+            overlap: Some(overlap),
+            source_start: Offset::ZERO,
+            next: Next::Fetch,
+        }
+    }
+
+    pub(super) const fn is_comparing(&self) -> bool {
+        self.overlap.is_some()
+    }
+
+    pub(super) const fn position(&self) -> Offset {
+        self.position
+    }
+
+    /// Begins the comparison again. Returns false if it has ended, so that the overlap is outdated.
+    pub(super) fn rewind(&mut self) -> bool {
+        let Some(mut overlap) = self.overlap.take() else { return false };
+        overlap.rewind();
+        *self = Self::new(self.end, overlap);
+        true
+    }
+
+    pub(super) const fn request(&self) -> SourceRequest {
+        match self.next {
+            Next::Fetch => SourceRequest::Fetch { offset: self.position },
+            Next::ProbeEnd => SourceRequest::Fetch { offset: self.end },
+            Next::Bounds(_) => SourceRequest::Bounds,
+        }
+    }
+
+    pub(super) fn take(&mut self, answer: SourceAnswer) -> Result<Option<Taken>, Fault> {
+        match (std::mem::replace(&mut self.next, Next::Fetch), answer) {
+            (Next::Fetch, SourceAnswer::Fetched { batches, log_start, high_watermark }) => {
+                self.source_start = self.source_start.max(log_start);
+                return Ok(self.take_batches(batches, high_watermark)?);
+            }
+            (Next::Fetch, SourceAnswer::Damaged) => {
+                return Err(Stop::Damaged { offset: self.position }.into());
+            }
+            (Next::ProbeEnd, SourceAnswer::Fetched { .. } | SourceAnswer::Damaged) => {}
+            (Next::Fetch, SourceAnswer::OutOfRange) => self.next = Next::Bounds(self.position),
+            (Next::ProbeEnd, SourceAnswer::OutOfRange) => self.next = Next::Bounds(self.end),
+            (Next::Bounds(refused), SourceAnswer::Bounds { log_start, high_watermark }) => {
+                self.take_bounds(refused, log_start, high_watermark)?;
+            }
+            _ => return Err(Fault::Doubt),
+        }
+        Ok(None)
+    }
+
+    fn take_bounds(&mut self, refused: Offset, start: Offset, end: Offset) -> Result<(), Fault> {
+        if refused < start {
+            (self.position, self.source_start) = (start, start);
+            return Ok(());
+        }
+        if self.is_comparing() && end < refused && refused <= self.end {
+            return Err(Stop::Shorter { source_end: end, mirror_end: self.end }.into());
+        }
+        Err(Fault::Doubt)
+    }
+
+    fn take_batches(&mut self, batches: Bytes, watermark: Offset) -> Result<Option<Taken>, Stop> {
+        let fetched_at = self.position;
+        let batches = self.take_overlap(batches)?;
+        // Compaction merges empty batches, so the first batch may cover offsets of the mirror.
+        let batches = cut_below(self.position.max(self.end), batches);
+        let piece = match self.take_piece(&batches, watermark) {
+            Ok(piece) => piece,
+            Err(stop) if stop.is_divergence() || self.position == fetched_at => return Err(stop),
+            // The next fetch begins at that batch.
+            Err(_) => None,
+        };
+        if self.position < self.end {
+            if watermark < self.end {
+                self.next = Next::ProbeEnd;
+            }
+            return Ok(None);
+        }
+        Ok(Some(Taken {
+            agreement: self.overlap.take().map(|it| it.agreement(self.source_start)),
+            piece,
+            source_start: self.source_start,
+            source_end: watermark.max(self.position),
+        }))
+    }
+
+    /// Compares the batches that lie below the mirror's end, and returns the other batches.
+    fn take_overlap(&mut self, mut batches: Bytes) -> Result<Bytes, Stop> {
+        while let Ok(batch) = Batch::decode(&batches)
+            && batch.header.next_offset() <= self.end
+            && batch.header.next_offset() > self.position
+        {
+            check(&batch, self.position)?;
+            if let Some(overlap) = &mut self.overlap {
+                overlap.compare(&batch)?;
+            }
+            self.position = batch.header.next_offset();
+            batches = batches.slice(batch.bytes().len()..);
+        }
+        Ok(batches)
+    }
+
+    /// Takes the batches before the first partial or faulty batch. Fails if there are none before
+    /// a faulty batch.
+    fn take_piece(&mut self, batches: &Bytes, watermark: Offset) -> Result<Option<Piece>, Stop> {
+        let mut piece = Piece { expected_end: self.end, end: self.end, ..Piece::default() };
+        let (mut reader, mut length, mut first) = (BatchReader::new(batches.clone()), 0, None);
+        loop {
+            let batch = match self.next_batch(&mut reader, piece.end, watermark) {
+                Ok(Some(batch)) => batch,
+                Err(stop) if length == 0 => return Err(stop),
+                Ok(None) | Err(_) => break,
+            };
+            let header = &batch.header;
+            first.get_or_insert(header.base_offset);
+            length += batch.bytes().len();
+            piece.end = header.next_offset();
+            piece.records += u64::from(header.record_count.unsigned_abs());
+        }
+        // A gap needs the batch behind it, because the log start may lie inside that batch.
+        let is_empty = watermark <= self.source_start && self.end < self.source_start;
+        let Some(first) = first.or(is_empty.then_some(self.source_start)) else { return Ok(None) };
+        piece.end = piece.end.max(first);
+        piece.batches = batches.slice(..length);
+        piece.is_overtaken = self.end < self.source_start;
+        // A new mirror begins where the source begins, and has missed nothing.
+        if piece.is_overtaken && self.end > Offset::ZERO {
+            piece.skipped = first.min(self.source_start).since(self.end).unsigned_abs();
+        }
+        (self.position, self.end) = (piece.end, piece.end);
+        Ok(Some(piece))
+    }
+
+    /// The next whole batch, which must begin at `end` or later.
+    fn next_batch(
+        &self,
+        reader: &mut BatchReader,
+        end: Offset,
+        watermark: Offset,
+    ) -> Result<Option<Batch>, Stop> {
+        let offset = self.position.max(end);
+        if reader.rest().get(MAGIC_POSITION).is_some_and(|magic| *magic < MAGIC) {
+            return Err(Stop::Ancient { offset });
+        }
+        let Some(batch) = reader.next() else { return Ok(None) };
+        let batch = batch.map_err(|_| Stop::Damaged { offset })?;
+        check(&batch, offset)?;
+        // The checksum does not cover the base offset.
+        let header = &batch.header;
+        if header.next_offset() <= offset || header.base_offset > watermark.max(offset) {
+            return Err(Stop::Damaged { offset });
+        }
+        if header.base_offset < end {
+            return Err(Stop::Straddles { mirror_end: end });
+        }
+        Ok(Some(batch))
+    }
+}
+
+fn check(batch: &Batch, offset: Offset) -> Result<(), Stop> {
+    let header = &batch.header;
+    let has_shape = header.last_offset_delta >= 0 && header.record_count >= 0;
+    if has_shape && batch.verify_checksum().is_ok() {
+        Ok(())
+    } else {
+        Err(Stop::Damaged { offset })
+    }
+}

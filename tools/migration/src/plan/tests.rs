@@ -1,0 +1,164 @@
+//! Single cases of the decisions, for input that the simulated source does not produce.
+
+use bytes::Bytes;
+use thalweg_protocol::batch::{
+    Attributes, Batch, BatchBuilder, Compression, NO_HEADERS, offsets_only,
+};
+use thalweg_protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+
+use super::*;
+
+const NOW: TimestampMs = TimestampMs::new(1_000_000);
+
+/// A batch with one record for each key. Upper case is a tombstone.
+fn batch(base: i64, keys: &str) -> Vec<u8> {
+    let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+    for key in keys.bytes() {
+        let value = key.is_ascii_lowercase().then_some(&b"value"[..]);
+        builder.try_append(NOW, Some(&[key.to_ascii_lowercase()]), value, NO_HEADERS);
+    }
+    let mut bytes = builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE).to_vec();
+    bytes[..8].copy_from_slice(&base.to_be_bytes());
+    bytes
+}
+
+fn mirror(log_start: i64, end: i64) -> TargetAnswer {
+    let (log_start, end) = (Offset::new(log_start), Offset::new(end));
+    let state = MirrorState { log_start, high_watermark: end, last_stable: end, is_full: false };
+    TargetAnswer::Appended(state)
+}
+
+/// A planner whose mirror has `batch(0, "ab")`.
+fn located() -> Planner {
+    let mut planner = Planner::default();
+    assert_eq!(planner.poll_target(NOW), Some(TargetRequest::Confirm));
+    planner.target_answered(NOW, mirror(0, 2));
+    assert_eq!(planner.poll_target(NOW), Some(TargetRequest::Read { offset: Offset::new(1) }));
+    planner.target_answered(NOW, TargetAnswer::Read(batch(0, "ab").into()));
+    planner
+}
+
+/// Answers the next request to the source, and returns that request.
+fn answer(planner: &mut Planner, answer: SourceAnswer) -> SourceRequest {
+    let (id, request) = planner.poll_source(NOW).unwrap();
+    planner.source_answered(NOW, id, answer);
+    planner.check_invariants().unwrap();
+    request
+}
+
+fn fetched(batches: &[Vec<u8>], end: i64) -> SourceAnswer {
+    let (log_start, high_watermark) = (Offset::ZERO, Offset::new(end));
+    SourceAnswer::Fetched { batches: batches.concat().into(), log_start, high_watermark }
+}
+
+fn append(expected_end: i64, batches: &[Vec<u8>], end: i64) -> TargetRequest {
+    let (expected_end, end) = (Offset::new(expected_end), Offset::new(end));
+    TargetRequest::Append { expected_end, batches: batches.concat().into(), end }
+}
+
+#[test]
+fn partial_batch_is_dropped_and_small_pieces_are_merged() {
+    let mut planner = located();
+    answer(&mut planner, fetched(&[batch(0, "ab"), batch(2, "c"), batch(3, "d")[..30].into()], 4));
+    let next = answer(&mut planner, fetched(&[batch(3, "d")], 4));
+    assert_eq!(next, SourceRequest::Fetch { offset: Offset::new(3) });
+    assert_eq!(planner.poll_target(NOW), Some(append(2, &[batch(2, "c"), batch(3, "d")], 4)));
+}
+
+#[test]
+fn merged_empty_batch_is_cut_at_the_mirrors_end() {
+    let empty = |base, delta| {
+        offsets_only(Offset::new(base), delta, LeaderEpoch::FIRST, Attributes::default()).1.to_vec()
+    };
+    let mut planner = located();
+    planner.set_tombstone_retention(Some(1_000));
+    planner.keys_compared(Checked { end: Offset::new(2), at: NOW });
+    answer(&mut planner, fetched(&[empty(0, 4), batch(5, "a")], 6));
+    assert_eq!(planner.poll_target(NOW), Some(append(2, &[empty(2, 2), batch(5, "a")], 6)));
+    assert!(planner.progress(NOW).is_unverified, "the overlap is compacted away");
+}
+
+#[test]
+fn bad_batch_stops_behind_the_good_batches() {
+    let changed = |position: usize, byte| {
+        let mut bytes = batch(3, "d");
+        bytes[position] = byte;
+        bytes
+    };
+    let offset = Offset::new(3);
+    for (bad, stop) in [
+        (changed(65, 0xff), Stop::Damaged { offset }),
+        (changed(2, 1), Stop::Damaged { offset }),
+        (changed(16, 1)[..40].to_vec(), Stop::Ancient { offset }),
+    ] {
+        let mut planner = located();
+        answer(&mut planner, fetched(&[batch(0, "ab"), batch(2, "c"), bad.clone()], 4));
+        answer(&mut planner, fetched(&[bad], 4));
+        assert_eq!(planner.progress(NOW).stop, Some(stop));
+        assert_eq!(planner.poll_target(NOW), Some(append(2, &[batch(2, "c")], 3)));
+        let later = NOW.plus(5_000);
+        let (id, _) = planner.poll_source(later).unwrap();
+        planner.source_answered(later, id, fetched(&[batch(3, "d")], 4));
+        assert_eq!(planner.progress(later).stop, None);
+    }
+}
+
+#[test]
+fn batch_across_the_mirrors_end_is_a_divergence() {
+    let mut planner = located();
+    answer(&mut planner, fetched(&[batch(0, "abc")], 3));
+    assert_eq!(planner.progress(NOW).stop, Some(Stop::Straddles { mirror_end: Offset::new(2) }));
+    assert_eq!((planner.poll_target(NOW), planner.poll_source(NOW)), (None, None));
+}
+
+#[test]
+fn lower_high_watermark_is_no_divergence() {
+    let mut planner = located();
+    answer(&mut planner, fetched(&[], 0));
+    let probe = answer(&mut planner, fetched(&[], 0));
+    assert_eq!(probe, SourceRequest::Fetch { offset: Offset::new(2) });
+    answer(&mut planner, fetched(&[batch(0, "ab")], 2));
+    assert!(planner.is_following());
+}
+
+#[test]
+fn long_silence_repeats_the_comparison() {
+    let mut planner = located();
+    answer(&mut planner, fetched(&[batch(0, "ab")], 2));
+    let ((id, _), later) = (planner.poll_source(NOW).unwrap(), NOW.plus(10_001));
+    planner.source_answered(later, id, fetched(&[batch(2, "c")], 3));
+    assert_eq!(planner.poll_target(later), Some(TargetRequest::Confirm));
+}
+
+/// Compares logs of one batch each, in as many passes as four entries need.
+fn compare_keys(source: &str, mirror: &str, end: i64) -> (Result<u64, KeyDifference>, usize) {
+    let (mut slices, mut equal, mut passes) = (vec![KeySlice::default()], 0, 0);
+    while let Some(slice) = slices.pop() {
+        passes += 1;
+        let mut comparison = KeyComparison::new(Offset::new(end), slice, 4);
+        for (side, keys) in [(Side::Source, source), (Side::Mirror, mirror)] {
+            comparison.feed(side, &Batch::decode(&Bytes::from(batch(0, keys))).unwrap()).unwrap();
+        }
+        match comparison.finish(Offset::ZERO) {
+            Ok((keys, postponed)) => {
+                equal += keys;
+                slices.extend(postponed);
+            }
+            Err(difference) => return (Err(difference), passes),
+        }
+    }
+    (Ok(equal), passes)
+}
+
+#[test]
+fn many_keys_are_compared_in_several_passes() {
+    let (equal, passes) = compare_keys("abcdefghij", "abcdefghij", 10);
+    assert!(equal == Ok(10) && passes >= 5, "{equal:?} in {passes} passes");
+    let difference = KeyDifference { offset: Offset::new(9), side: Side::Mirror, is_open: false };
+    assert_eq!(compare_keys("abcdefghiJ", "abcdefghij", 10).0, Err(difference));
+}
+
+#[test]
+fn key_that_is_written_during_the_comparison_is_ignored() {
+    assert_eq!(compare_keys("aBb", "ab", 2).0, Ok(1));
+}
