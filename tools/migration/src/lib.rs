@@ -1,5 +1,32 @@
 //! Copies a live cluster with Kafka's protocol into mirrors of Thalweg, at the same offsets.
 //!
 //! This package is internal to Thalweg: any release may change its API.
+//!
+//! [`plan`] has the decisions, and [`source`] the client for the source. A [`Copier`] drives them:
+//! `records` for the planners, and `rounds` for all that is polled. It is a client of both clusters.
+//! Never writes to the source, keeps a file, or prints.
 
+mod context;
+mod copier;
+mod inventory;
+mod metrics;
+mod mirrors;
+mod notes;
+mod options;
+pub mod plan;
+mod preview;
+mod promote;
+mod records;
+mod rounds;
+mod rules;
+mod settings;
 pub mod source;
+mod verify;
+
+pub use copier::Copier;
+pub use metrics::METRICS;
+pub use notes::Notes;
+pub use options::{CopyOptions, NamePattern, Scope};
+pub use preview::{Preview, TopicPreview, preview};
+pub use promote::{Promoted, choose_mirrors, fail_over, promote};
+pub use verify::{Verified, VerifyProgress, verify};

@@ -87,7 +87,10 @@ fn acl(resource: &AclResource, entry: &AclDescription) -> Result<Acl, String> {
 
 pub(super) async fn quotas(brokers: &Brokers) -> Result<Described<Quota>, SourceError> {
     let response = brokers.call_any(&DescribeClientQuotasRequest::default()).await?;
-    check(response.error_code, "list the quotas", "DescribeConfigs on the cluster")?;
+    // An open cluster of Thalweg has no quotas.
+    if response.error_code != ErrorCode::SECURITY_DISABLED {
+        check(response.error_code, "list the quotas", "DescribeConfigs on the cluster")?;
+    }
     let entities = response.entries.iter().flatten();
     let all = entities.flat_map(|of| of.values.iter().map(move |value| quota(&of.entity, value)));
     Ok(Described::divide(all))

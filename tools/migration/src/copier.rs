@@ -1,0 +1,269 @@
+//! A running copier: its start, its tasks, and the end of a run that only catches up.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use thalweg_client::Admin;
+use thalweg_foundation::MutexExt;
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::migration::MigrationStatus;
+use thalweg_operations::{Failure, values};
+use tokio::sync::{Mutex, Notify, watch};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::context::{Context, Figures};
+use crate::inventory::Inventory;
+use crate::metrics;
+use crate::notes::Notes;
+use crate::options::CopyOptions;
+use crate::records::copy_records;
+use crate::rounds::{
+    AccessRound, Demand, GroupCopy, Reporter, TopicRound, adds_access, compare_unverified,
+    follow_leaders,
+};
+use crate::source::Source;
+
+/// The pause between two rounds for topics, and between two for groups.
+const ROUND_PAUSE: Duration = Duration::from_secs(5);
+const REPORT_PAUSE: Duration = Duration::from_millis(500);
+/// The interval at which a run that catches up looks at the partitions.
+const LOOK: Duration = Duration::from_millis(50);
+/// Such a run fails if nothing was copied or compared for this long.
+const STALL_MAX: Duration = Duration::from_mins(2);
+/// The attempts of its last round, whose commits may lose against those of another copier.
+const LAST_ROUNDS_MAX: u32 = 4;
+
+/// Copies until it is dropped.
+pub struct Copier {
+    context: Arc<Context>,
+    topics: Arc<Mutex<TopicRound>>,
+    reporter: Arc<Mutex<Reporter>>,
+    tasks: Mutex<JoinSet<()>>,
+}
+
+impl Copier {
+    /// Checks both clusters, copies ACLs and quotas, creates the mirrors, and begins to copy records.
+    pub async fn start(
+        admin: Admin,
+        source: Source,
+        options: CopyOptions,
+        notes: Notes,
+    ) -> Result<Self, Failure> {
+        Self::start_for(admin, source, options, notes, None).await
+    }
+
+    /// With topics to promote, the copier works only on the records of existing mirrors.
+    pub(crate) async fn start_for(
+        admin: Admin,
+        source: Source,
+        options: CopyOptions,
+        notes: Notes,
+        promoting: Option<Vec<String>>,
+    ) -> Result<Self, Failure> {
+        let inventory = Inventory::take(&admin, &source).await?;
+        let context = Arc::new(Context {
+            admin,
+            source,
+            options,
+            promoting,
+            notes,
+            mirrors: std::sync::Mutex::default(),
+            leaders_wanted: Notify::new(),
+            fatal: watch::Sender::new(None),
+            figures: Figures::default(),
+        });
+        Figures::stamp(&context.figures.group_round_at);
+        let (mut tasks, mut access) = (JoinSet::new(), None);
+        let reporter = Arc::new(Mutex::new(Reporter::new(Arc::clone(&context))));
+        if context.promoting.is_none() {
+            inventory.check_schemas(&context.options.scope)?;
+            if adds_access(&inventory, &context.options) {
+                access =
+                    AccessRound::start(&context).await?.filter(|_| context.options.follows_access);
+            } else if context.options.follows_access {
+                context.notes.warn(ACCESS_ENDED);
+            }
+            tasks.spawn(repeat_reports(Arc::clone(&context), Arc::clone(&reporter)));
+        }
+        tasks.spawn(copy_records(Arc::clone(&context)));
+        tasks.spawn(follow_leaders(Arc::clone(&context)));
+        tasks.spawn(compare_unverified(Arc::clone(&context)));
+        let mut topics = TopicRound::new(Arc::clone(&context), inventory);
+        topics.work(true).await?;
+        let topics = Arc::new(Mutex::new(topics));
+        tasks.spawn(repeat_topics(Arc::clone(&context), Arc::clone(&topics), access));
+        Ok(Self { context, topics, reporter, tasks: Mutex::new(tasks) })
+    }
+
+    pub(crate) const fn context(&self) -> &Arc<Context> {
+        &self.context
+    }
+
+    /// Runs `work`, unless the copier has to end first.
+    pub(crate) async fn guard<T>(
+        &self,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        let mut fatal = self.context.fatal.subscribe();
+        let ended = async { fatal.wait_for(Option::is_some).await.ok().and_then(|it| it.clone()) };
+        tokio::select! {
+            result = work => result,
+            reason = ended => Err(Failure::failed(reason.unwrap_or_default())),
+        }
+    }
+
+    /// Also copies the offsets of groups. Returns only if the copier cannot go on.
+    pub async fn follow(&self) -> Result<(), Failure> {
+        let mut groups = GroupCopy::new(Arc::clone(&self.context));
+        self.guard(async {
+            loop {
+                if self.context.options.scope.skips_groups {
+                    Figures::stamp(&self.context.figures.group_round_at);
+                } else if let Err(failure) = groups.run(Demand::Changes).await {
+                    self.context.notes.trouble("copy the offsets of groups", &failure.into_text());
+                }
+                sleep(ROUND_PAUSE).await;
+            }
+        })
+        .await
+    }
+
+    /// Waits until each partition has reached an end that the source had after the start, and then
+    /// commits the offsets of the groups. Returns the topics that have no mirror because of a problem.
+    pub async fn catch_up(&self) -> Result<Vec<String>, Failure> {
+        self.guard(async {
+            self.await_partitions().await?;
+            // Settings are copied only once the source has confirmed the records.
+            self.run_topics().await?;
+            self.await_partitions().await?;
+            if !self.context.options.scope.skips_groups {
+                self.commit_groups().await?;
+            }
+            Ok(self.topics.lock().await.left.keys().cloned().collect())
+        })
+        .await
+    }
+
+    /// A promotion needs only new partitions, and no settings.
+    pub(crate) async fn run_topics(&self) -> Result<(), Failure> {
+        self.topics.lock().await.run(self.context.promoting.is_none()).await
+    }
+
+    async fn await_partitions(&self) -> Result<(), Failure> {
+        let (mut seen, mut moved_at) = (None, Instant::now());
+        while let Some((topic, ends)) = self.unfinished() {
+            let state = Some((ends, self.context.figures.compared_bytes.load(Ordering::Relaxed)));
+            if std::mem::replace(&mut seen, state) != state {
+                moved_at = Instant::now();
+            } else if moved_at.elapsed() > STALL_MAX {
+                return Err(Failure::failed(format!(
+                    "topic {topic} has not caught up, and nothing was copied for {}\n  \
+                     hint: the messages above name the cause; the next run continues here",
+                    values::span(STALL_MAX)
+                )));
+            }
+            sleep(LOOK).await;
+        }
+        Ok(())
+    }
+
+    /// A topic that has not caught up, and the sum of the ends of all such partitions.
+    fn unfinished(&self) -> Option<(String, i128)> {
+        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
+        let (mut topic, mut ends) = (None, 0);
+        for mirror in mirrors.current() {
+            for partition in mirror.partitions.iter().filter(|it| mirror.is_running(it, now)) {
+                let progress = partition.planner.progress(now);
+                let start = progress.source_start;
+                let is_done = progress.caught_up_at.is_some()
+                    && progress
+                        .mirror
+                        .is_some_and(|it| it.log_start >= start.min(it.high_watermark))
+                    && (!progress.is_unverified || partition.compared_at.is_some());
+                if !is_done {
+                    topic.get_or_insert_with(|| mirror.head.name.to_string());
+                    ends += i128::from(progress.mirror.map_or(0, |it| it.high_watermark.get()));
+                }
+            }
+        }
+        Some((topic?, ends))
+    }
+
+    async fn commit_groups(&self) -> Result<(), Failure> {
+        let mut groups = GroupCopy::new(Arc::clone(&self.context));
+        for _ in 1..LAST_ROUNDS_MAX {
+            if groups.run(Demand::Exact).await.is_ok() {
+                return Ok(());
+            }
+            sleep(REPORT_PAUSE).await;
+        }
+        groups.run(Demand::Exact).await.map(drop)
+    }
+
+    /// The state of the mirrors, as this copier sees it now.
+    pub fn status(&self) -> MigrationStatus {
+        let now = wall_clock();
+        self.context.mirrors.locked().current().map(|mirror| mirror.status(now)).collect()
+    }
+
+    /// The size of the batches that this copier has appended.
+    pub fn copied_bytes(&self) -> u64 {
+        self.context.figures.copied_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The metrics in the text format of Prometheus.
+    pub fn metrics(&self) -> String {
+        metrics::render(&self.status(), &self.context.figures, wall_clock())
+    }
+
+    /// Ends all work, and commits the last reports.
+    pub async fn stop(&self) -> Result<(), Failure> {
+        self.tasks.lock().await.shutdown().await;
+        if self.context.promoting.is_some() {
+            return Ok(());
+        }
+        // Only the next copier's comparisons of keys would suffer from missing reports.
+        timeout(ROUND_PAUSE, self.reporter.lock().await.run(true)).await.unwrap_or(Ok(()))
+    }
+}
+
+const ACCESS_ENDED: &str =
+    "ACLs and quotas no longer follow the source, because a topic is promoted";
+
+async fn repeat_topics(
+    context: Arc<Context>,
+    topics: Arc<Mutex<TopicRound>>,
+    mut access: Option<AccessRound>,
+) {
+    loop {
+        sleep(ROUND_PAUSE).await;
+        // The rules are read first, so that those from after a promotion are never applied.
+        let rules = if access.is_some() { Some(AccessRound::read(&context).await) } else { None };
+        let mut topics = topics.lock().await;
+        if let Err(failure) = topics.run(false).await {
+            context.notes.trouble("copy topics and settings", &failure.into_text());
+            continue;
+        }
+        if topics.inventory.has_promoted() && access.take().is_some() {
+            context.notes.warn(ACCESS_ENDED);
+        }
+        let applied = match (&mut access, rules) {
+            (Some(access), Some(Ok(rules))) => access.apply(&context, rules).await,
+            (_, rules) => rules.transpose().map(drop),
+        };
+        if let Err(failure) = applied {
+            context.notes.trouble("copy ACLs and quotas", &failure.into_text());
+        }
+    }
+}
+
+async fn repeat_reports(context: Arc<Context>, reporter: Arc<Mutex<Reporter>>) {
+    loop {
+        sleep(REPORT_PAUSE).await;
+        if let Err(failure) = reporter.lock().await.run(false).await {
+            context.notes.trouble("report the progress", &failure.into_text());
+        }
+    }
+}

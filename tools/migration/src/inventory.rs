@@ -1,0 +1,222 @@
+//! The topics of both clusters, and what each topic of the target is to the source.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use futures_util::{StreamExt, stream};
+use thalweg_client::{Admin, DescribedTopic, ErrorCode, LeaderEpoch, NewTopic, TopicId};
+use thalweg_operations::migration::mirror_source;
+use thalweg_operations::{Failure, FailureKind};
+use thalweg_protocol::mirror::MIRROR_END_EPOCH;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+
+use crate::options::Scope;
+use crate::settings::setting;
+use crate::source::{Source, SourceError, SourceErrorKind, Topic};
+
+/// The metadata version that has mirrors.
+const METADATA_VERSION_MIN: u16 = 5;
+/// The most requests about single topics or groups in flight.
+pub(crate) const REQUESTS_MAX: usize = 16;
+
+/// The value of `mirror.source`: the id of a cluster, then a slash and a topic's id if it has one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Origin {
+    pub(crate) cluster: String,
+    pub(crate) topic: Option<TopicId>,
+}
+
+impl Origin {
+    pub(crate) fn parse(text: &str) -> Self {
+        let parts =
+            text.rsplit_once('/').and_then(|(cluster, id)| Some((cluster, id.parse().ok()?)));
+        let (cluster, topic) = parts.map_or((text, None), |(cluster, id)| (cluster, Some(id)));
+        Self { cluster: cluster.to_owned(), topic }
+    }
+
+    /// Whether the source's topic is known to be another topic of the same name.
+    pub(crate) fn excludes(&self, topic: &Topic) -> bool {
+        self.topic.zip(topic.id).is_some_and(|(ours, theirs)| ours != theirs)
+    }
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.cluster)?;
+        self.topic.map_or(Ok(()), |id| write!(formatter, "/{id}"))
+    }
+}
+
+/// A topic of the target.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Mirror(Origin),
+    /// It was a mirror until this leader epoch.
+    Promoted(LeaderEpoch),
+    Own,
+}
+
+impl Role {
+    pub(crate) fn of(topic: &DescribedTopic) -> Self {
+        let end_epoch = setting(topic, MIRROR_END_EPOCH).and_then(|it| it.parse().ok());
+        match (mirror_source(topic), end_epoch) {
+            (Some(text), _) => Self::Mirror(Origin::parse(text)),
+            (None, Some(epoch @ 0..)) => Self::Promoted(LeaderEpoch::new(epoch)),
+            (None, _) => Self::Own,
+        }
+    }
+}
+
+/// The way to treat a name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    Create,
+    Follow(TopicId),
+    Promoted,
+    /// With the reason and the next step.
+    Leave(String),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Inventory {
+    cluster: String,
+    pub(crate) sources: BTreeMap<String, Topic>,
+    pub(crate) targets: BTreeMap<String, (TopicId, Role)>,
+}
+
+impl Inventory {
+    /// Lists the topics of both clusters, unless the source cannot be copied into this target.
+    pub(crate) async fn take(admin: &Admin, source: &Source) -> Result<Self, Failure> {
+        let target = admin.describe_cluster().await?;
+        if source.is_cluster(target.cluster) {
+            return Err(Failure::failed(format!(
+                "the source is the target: both addresses lead to cluster {}\n  \
+                 hint: --from names the old cluster, and --broker the new cluster",
+                target.cluster
+            )));
+        }
+        if target.metadata_version < METADATA_VERSION_MIN {
+            return Err(Failure::failed(format!(
+                "mirrors need metadata version {METADATA_VERSION_MIN}, and the target has version {}\n  \
+                 hint: upgrade its brokers, and then run `thalweg cluster upgrade`",
+                target.metadata_version
+            )));
+        }
+        let mut inventory = Self { cluster: source.cluster_id().to_owned(), ..Self::default() };
+        inventory.sources = by_name(source.topics().await.map_err(|it| of_source(&it))?);
+        inventory.list_targets(admin).await?;
+        Ok(inventory)
+    }
+
+    /// Lists the target's topics again, and describes those that are new.
+    pub(crate) async fn list_targets(&mut self, admin: &Admin) -> Result<(), Failure> {
+        let listed = admin.list_topics().await?.into_iter().filter(|it| !it.internal);
+        let listed: BTreeMap<_, _> = listed.map(|it| (it.name, it.id)).collect();
+        self.targets.retain(|name, (id, _)| listed.get(name) == Some(id));
+        let new = listed.into_iter().filter(|(name, _)| !self.targets.contains_key(name));
+        let describe = |(name, id): (String, TopicId)| async move {
+            let role = admin.describe_topic_metadata(&name).await.map(|it| (it.id, Role::of(&it)));
+            (name, id, role)
+        };
+        let asked: Vec<_> = new.map(describe).collect();
+        let mut described = stream::iter(asked).buffer_unordered(REQUESTS_MAX);
+        while let Some((name, id, role)) = described.next().await {
+            let role = match role {
+                Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => continue,
+                Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => (id, Role::Own),
+                role => role?,
+            };
+            self.targets.insert(name, role);
+        }
+        Ok(())
+    }
+
+    /// The selected topics of the source, and the selected mirrors whose topics it no longer lists.
+    pub(crate) fn actions(&self, scope: &Scope) -> Vec<(String, Action)> {
+        let listed = self.sources.values().filter(|it| !it.is_internal).map(|it| &it.name);
+        let mirrors = self.targets.keys().filter(|it| matches!(self.action(it), Action::Follow(_)));
+        let names: BTreeSet<_> = listed.chain(mirrors).filter(|it| scope.has_topic(it)).collect();
+        names.into_iter().map(|name| (name.clone(), self.action(name))).collect()
+    }
+
+    pub(crate) fn action(&self, name: &str) -> Action {
+        let remedy = "delete it here to get a mirror, or leave it out with --exclude";
+        match self.targets.get(name) {
+            None => Action::Create,
+            Some((id, Role::Mirror(origin))) if origin.cluster == self.cluster => {
+                Action::Follow(*id)
+            }
+            Some((_, Role::Mirror(Origin { cluster, .. }))) => Action::Leave(format!(
+                "the target's topic of this name is a mirror of cluster {cluster}; {remedy}"
+            )),
+            Some((_, Role::Promoted(_))) => Action::Promoted,
+            Some((_, Role::Own)) => {
+                Action::Leave(format!("it exists in the target, and is no mirror; {remedy}"))
+            }
+        }
+    }
+
+    pub(crate) fn has_mirrors(&self) -> bool {
+        self.targets.keys().any(|name| matches!(self.action(name), Action::Follow(_)))
+    }
+
+    /// Whether the cut-over of the source has begun.
+    pub(crate) fn has_promoted(&self) -> bool {
+        self.sources.keys().any(|name| self.action(name) == Action::Promoted)
+    }
+
+    /// Fails if the ids in copied records would name the schemas of another registry.
+    pub(crate) fn check_schemas(&self, scope: &Scope) -> Result<(), Failure> {
+        let is_copied = self.sources.contains_key(SCHEMAS_TOPIC) && scope.has_topic(SCHEMAS_TOPIC);
+        if is_copied && matches!(self.action(SCHEMAS_TOPIC), Action::Leave(_)) {
+            let text = format!(
+                "both clusters have a topic {SCHEMAS_TOPIC} of their own, so the ids in copied records \
+                 would name other schemas\n  hint: delete the target's {SCHEMAS_TOPIC} if nobody needs \
+                 it; or, if the ids agree or the records use none, start with --exclude {SCHEMAS_TOPIC}"
+            );
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        Ok(())
+    }
+}
+
+/// The request that creates the mirror of a topic.
+pub(crate) fn new_mirror(
+    source: &Source,
+    topic: &Topic,
+    settings: BTreeMap<String, String>,
+) -> NewTopic {
+    let origin = Origin { cluster: source.cluster_id().to_owned(), topic: topic.id };
+    let epoch =
+        topic.partitions.iter().filter_map(|it| it.epoch).max().unwrap_or(LeaderEpoch::FIRST);
+    let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+    let mirror =
+        NewTopic::new(&topic.name).partitions(partitions).mirror_of(origin.to_string(), epoch);
+    settings.into_iter().fold(mirror, |mirror, (key, value)| mirror.config(key, value))
+}
+
+pub(crate) fn by_name(topics: Vec<Topic>) -> BTreeMap<String, Topic> {
+    topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect()
+}
+
+/// The failure of a request to the source.
+pub(crate) fn of_source(error: &SourceError) -> Failure {
+    let kind = match error.kind {
+        SourceErrorKind::Connection | SourceErrorKind::Unavailable => FailureKind::Unavailable,
+        _ => FailureKind::Other,
+    };
+    Failure::new(kind, error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn origin_round_trips() {
+        for (cluster, topic) in [("a", None), ("a/b", None), ("a/b", Some(TopicId::random()))] {
+            let origin = Origin { cluster: cluster.to_owned(), topic };
+            assert_eq!(Origin::parse(&origin.to_string()), origin);
+        }
+    }
+}

@@ -1,0 +1,290 @@
+//! The mirrors that a copier works on: a planner for each partition, and the state that it reports.
+
+use std::collections::BTreeMap;
+
+use thalweg_operations::migration::{CopyState, MirrorStatus, Report, Reported};
+use thalweg_protocol::{
+    BrokerId, Offset, PartitionIndex, TimestampMs, TopicId, TopicName, TopicPartition,
+};
+
+use crate::inventory::Origin;
+use crate::plan::{Checked, Planner, Progress, Resume, Stop};
+use crate::source::{Leader, Topic};
+
+/// A partition that is further behind is still being copied.
+const FOLLOWING_MS_MAX: i64 = 10_000;
+/// A refusal that is not repeated for this long has ended.
+const REFUSAL_MS: i64 = 10_000;
+/// A group that has not committed in the source for this long has moved.
+const IN_BOTH_MS: i64 = 10 * 60_000;
+/// The limits that let a report fit into the metadata of an offset.
+const REPORTED_GROUPS_MAX: usize = 4;
+const PROBLEM_CHARS_MAX: usize = 600;
+
+const WAYS_ON: &str = "keep the copied records with `thalweg migrate promote --force`, or delete \
+    the mirror with `thalweg topic delete`, which lets the copier begin again";
+const NO_LEADER: Leader = Leader { broker: None, epoch: None };
+
+/// A partition of one generation of planners. Answers for an earlier generation are ignored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Slot {
+    pub(crate) at: TopicPartition,
+    generation: u64,
+}
+
+/// Why no partition of a topic is copied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Halt {
+    Diverged,
+    Gone,
+    Recreated,
+    Promoted,
+}
+
+/// The part of a mirror that its partitions share.
+#[derive(Clone, Debug)]
+pub(crate) struct Head {
+    pub(crate) name: TopicName,
+    pub(crate) id: TopicId,
+    pub(crate) origin: Origin,
+    /// The id that the source has last listed.
+    pub(crate) source_id: Option<TopicId>,
+    pub(crate) halt: Option<Halt>,
+    pub(crate) limits: Limits,
+    generation: u64,
+}
+
+/// The settings that matter for copying.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Limits {
+    /// Only a compacted topic has it.
+    pub(crate) tombstone_retention_ms: Option<i64>,
+    /// Only a tiered mirror has it.
+    pub(crate) unsaved_bytes_max: Option<u64>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Mirror {
+    pub(crate) head: Head,
+    pub(crate) partitions: Vec<MirrorPartition>,
+}
+
+#[derive(Debug)]
+pub(crate) struct MirrorPartition {
+    pub(crate) planner: Planner,
+    pub(crate) source_leader: Leader,
+    /// Only a hint, by which appends are grouped.
+    pub(crate) our_leader: BrokerId,
+    /// The last time at which the source had records to fetch.
+    pub(crate) active_at: TimestampMs,
+    /// Whether it is fetched with the idle partitions.
+    pub(crate) is_idle: bool,
+    /// The last final error of either side.
+    pub(crate) refusal: Option<(TimestampMs, String)>,
+    pub(crate) compared_at: Option<TimestampMs>,
+    /// The result of the last comparison of keys.
+    pub(crate) difference: Option<String>,
+    /// The groups that have moved, with their last commit in the source.
+    pub(crate) groups_in_both: BTreeMap<String, TimestampMs>,
+    /// The last report of an earlier planner.
+    earlier: Reported,
+    /// The time from which the delay counts, until the partition has caught up once.
+    behind_since: TimestampMs,
+    /// The largest lag since the partition has fallen behind, and its time.
+    peak: Option<(i64, TimestampMs)>,
+}
+
+impl MirrorPartition {
+    pub(crate) fn new(now: TimestampMs, origin: &Origin, earlier: Reported) -> Self {
+        let Report { state, checked, lag_ms, .. } = earlier.report;
+        let checked =
+            checked.map(|(end, at)| Checked { end: Offset::new(end), at: TimestampMs::new(at) });
+        // Without an id, only the records show whether a topic that is back is the same topic.
+        let was_away = state > CopyState::Diverged && origin.topic.is_none();
+        let was_diverged = state == CopyState::Diverged || (was_away && earlier.end > Offset::ZERO);
+        Self {
+            planner: Planner::new(Resume { checked, was_diverged }),
+            source_leader: NO_LEADER,
+            our_leader: BrokerId::NONE,
+            active_at: now,
+            is_idle: false,
+            refusal: None,
+            compared_at: None,
+            difference: None,
+            groups_in_both: BTreeMap::new(),
+            behind_since: now.plus(-lag_ms.saturating_add(earlier.age_ms).max(0)),
+            earlier,
+            peak: None,
+        }
+    }
+
+    pub(crate) fn refusal(&self, now: TimestampMs) -> Option<&str> {
+        let recent = self.refusal.as_ref().filter(|(at, _)| now.since(*at).abs() < REFUSAL_MS);
+        recent.map(|(_, text)| text.as_str())
+    }
+
+    /// The state of a partition that has stopped, with the cause and the next step.
+    pub(crate) fn stop(&self, head: &Head, now: TimestampMs) -> Option<(CopyState, String)> {
+        Some(match (head.halt, self.planner.progress(now).stop) {
+            (Some(Halt::Gone), _) => {
+                (CopyState::Gone, format!("the source no longer has this topic; {WAYS_ON}"))
+            }
+            (Some(Halt::Recreated), _) => (
+                CopyState::Recreated,
+                format!("the source's topic was deleted and created again; {WAYS_ON}"),
+            ),
+            (_, Some(stop @ Stop::Damaged { .. })) => (
+                CopyState::Damaged,
+                format!("{stop}; copying goes on once the source has repaired or deleted it"),
+            ),
+            (_, Some(stop @ Stop::Ancient { .. })) => (
+                CopyState::Ancient,
+                format!(
+                    "{stop}; copying goes on once the source has deleted it, or else leave the \
+                     topic out with --exclude, and copy it with a consumer and a producer"
+                ),
+            ),
+            (_, Some(stop)) => (
+                CopyState::Diverged,
+                format!("{stop}, so its log was truncated or created again; {WAYS_ON}"),
+            ),
+            (_, None) => (CopyState::Refused, self.refusal(now)?.to_owned()),
+        })
+    }
+
+    /// Whether the mirror has all that the source had a few seconds ago.
+    pub(crate) fn is_recent(progress: &Progress, now: TimestampMs) -> bool {
+        progress.caught_up_at.is_some_and(|at| now.since(at) <= FOLLOWING_MS_MAX)
+    }
+
+    fn report(&mut self, head: &Head, index: usize, now: TimestampMs) -> Reported {
+        let (progress, earlier) = (self.planner.progress(now), &self.earlier);
+        let end = progress.mirror.map_or(earlier.end, |it| it.high_watermark);
+        let lag = progress.source_end.map(|it| it.since(end).max(0));
+        let is_recent = Self::is_recent(&progress, now);
+        let (state, problem) = match self.stop(head, now) {
+            Some((state, text)) => (state, Some(text)),
+            None if progress.mirror.is_some_and(|it| it.is_full) => (CopyState::Paused, None),
+            // The verdict stays until this planner has one of its own.
+            None if earlier.report.state == CopyState::Diverged
+                && progress.source_end.is_none() =>
+            {
+                return Reported { age_ms: 0, ..earlier.clone() };
+            }
+            None if !is_recent => (CopyState::Copying, None),
+            None if progress.is_unverified => (CopyState::Unverified, self.difference.clone()),
+            None => (CopyState::Following, None),
+        };
+        let problem = problem.map(|text| match state {
+            CopyState::Gone | CopyState::Recreated => text,
+            _ => format!("partition {index}: {text}").chars().take(PROBLEM_CHARS_MAX).collect(),
+        });
+        self.groups_in_both.retain(|_, at| now.since(*at) < IN_BOTH_MS);
+        let behind_ms = now.since(progress.caught_up_at.unwrap_or(self.behind_since)).max(0);
+        let mut report = Report {
+            state,
+            source_end: progress.source_end.map(Offset::get),
+            lag_ms: if is_recent && lag == Some(0) { 0 } else { behind_ms },
+            remaining_ms: None,
+            checked: progress.checked.map(|it| (it.end.get(), it.at.get())),
+            skipped: earlier.report.skipped + progress.copied.skipped,
+            problem,
+            groups_in_both: self.groups_in_both.keys().take(REPORTED_GROUPS_MAX).cloned().collect(),
+        };
+        report.remaining_ms = self.remaining_ms(lag.filter(|_| !is_recent), now);
+        Reported { end, age_ms: 0, report }
+    }
+
+    /// The time until the lag is gone, if it shrinks as it has since its peak.
+    fn remaining_ms(&mut self, lag: Option<i64>, now: TimestampMs) -> Option<i64> {
+        self.peak = lag.map(|lag| self.peak.filter(|peak| peak.0 >= lag).unwrap_or((lag, now)));
+        let (lag, (peak, since)) = lag.zip(self.peak)?;
+        let ms = (i128::from(lag) * i128::from(now.since(since))).checked_div((peak - lag).into());
+        i64::try_from(ms?).ok()
+    }
+}
+
+impl Head {
+    pub(crate) fn slot(&self, index: usize) -> Slot {
+        Slot { at: TopicPartition::new(self.id, partition(index)), generation: self.generation }
+    }
+}
+
+pub(crate) fn partition(index: usize) -> PartitionIndex {
+    PartitionIndex::new(i32::try_from(index).unwrap_or(i32::MAX))
+}
+
+impl Mirror {
+    pub(crate) fn halt(&mut self, halt: Halt) {
+        self.head.halt = Some(halt);
+        self.partitions.iter_mut().for_each(|it| it.planner.halt());
+    }
+
+    pub(crate) fn configure(&mut self, limits: Limits) {
+        self.head.limits = limits;
+        for partition in &mut self.partitions {
+            partition.planner.set_tombstone_retention(limits.tombstone_retention_ms);
+        }
+    }
+
+    /// Takes the leaders from the source's metadata. A new leader may have another log.
+    pub(crate) fn set_leaders(&mut self, topic: &Topic) {
+        let has_new_id = std::mem::replace(&mut self.head.source_id, topic.id) != topic.id;
+        for (partition, leader) in self.partitions.iter_mut().zip(&topic.partitions) {
+            if std::mem::replace(&mut partition.source_leader, *leader) != *leader || has_new_id {
+                partition.planner.doubt_source();
+            }
+        }
+    }
+
+    /// Whether groups can expect the source's records in this partition.
+    pub(crate) fn is_running(&self, partition: &MirrorPartition, now: TimestampMs) -> bool {
+        self.head.halt.is_none() && partition.stop(&self.head, now).is_none()
+    }
+
+    pub(crate) fn reports(&mut self, now: TimestampMs) -> Vec<Reported> {
+        let partitions = self.partitions.iter_mut().enumerate();
+        partitions.map(|(index, it)| it.report(&self.head, index, now)).collect()
+    }
+
+    pub(crate) fn status(&mut self, now: TimestampMs) -> MirrorStatus {
+        let (reports, Head { name, origin, .. }) = (self.reports(now), &self.head);
+        MirrorStatus::of(name.as_str(), &origin.to_string(), reports.len(), &reports)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Mirrors {
+    pub(crate) by_id: BTreeMap<TopicId, Mirror>,
+    generations: u64,
+}
+
+impl Mirrors {
+    /// The mirror with this id, which has no partitions if it is new.
+    pub(crate) fn adopt(&mut self, name: TopicName, id: TopicId, origin: Origin) -> &mut Mirror {
+        self.generations += 1;
+        let (generation, source_id, limits) = (self.generations, origin.topic, Limits::default());
+        let head = Head { name, id, origin, source_id, halt: None, limits, generation };
+        self.by_id.entry(id).or_insert(Mirror { head, partitions: Vec::new() })
+    }
+
+    pub(crate) fn get(&mut self, slot: Slot) -> Option<(&Head, &mut MirrorPartition)> {
+        self.at(slot.at).filter(|(head, _)| head.generation == slot.generation)
+    }
+
+    pub(crate) fn at(&mut self, at: TopicPartition) -> Option<(&Head, &mut MirrorPartition)> {
+        let Mirror { head, partitions } = self.by_id.get_mut(&at.topic)?;
+        Some((head, partitions.get_mut(usize::try_from(at.partition.get()).ok()?)?))
+    }
+
+    pub(crate) fn halt(&mut self, topic: TopicId, halt: Halt) {
+        if let Some(mirror) = self.by_id.get_mut(&topic) {
+            mirror.halt(halt);
+        }
+    }
+
+    /// The mirrors that are not known to be promoted.
+    pub(crate) fn current(&mut self) -> impl Iterator<Item = &mut Mirror> {
+        self.by_id.values_mut().filter(|it| it.head.halt != Some(Halt::Promoted))
+    }
+}

@@ -1,0 +1,233 @@
+//! The plan of `--dry-run`: the things that a copier would do, found without any change.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::Serialize;
+use thalweg_client::{Admin, ErrorCode, Offset};
+use thalweg_operations::migration::PROGRESS_GROUP;
+use thalweg_operations::{Failure, values};
+use thalweg_protocol::batch::BatchReader;
+
+use crate::inventory::{Action, Inventory, new_mirror, of_source};
+use crate::mirrors::partition;
+use crate::options::CopyOptions;
+use crate::rounds::adds_access;
+use crate::rules::Rules;
+use crate::settings::Settings;
+use crate::source::{Boundary, Fetch, FetchPosition, Source, Topic};
+
+/// The bytes that are read of a topic to estimate its size.
+const SAMPLE_BYTES: usize = 128 * 1024;
+
+#[derive(Debug, Default, Serialize)]
+pub struct Preview {
+    /// The id of the source's cluster.
+    pub source: String,
+    pub topics: Vec<TopicPreview>,
+    /// The groups with offsets in the mirrors.
+    pub groups: Vec<String>,
+    pub acls: usize,
+    pub quotas: usize,
+    pub warnings: Vec<String>,
+}
+
+#[derive(Debug, Default, Serialize)]
+pub struct TopicPreview {
+    pub topic: String,
+    pub partitions: usize,
+    /// The offsets between the source's log starts and ends.
+    pub records: i64,
+    /// An estimate from the first batches, for a new mirror.
+    pub bytes: Option<u64>,
+    /// `create`, `follow` or `leave`.
+    pub action: &'static str,
+    /// The settings of a new mirror.
+    pub settings: BTreeMap<String, String>,
+    /// Why the topic is left alone.
+    pub reason: Option<String>,
+}
+
+struct Planning<'a> {
+    admin: &'a Admin,
+    source: &'a Source,
+    options: &'a CopyOptions,
+    preview: Preview,
+    /// The estimated size of all replicas of the new mirrors that stay on the disks.
+    needed_bytes: u64,
+}
+
+pub async fn preview(
+    admin: &Admin,
+    source: &Source,
+    options: &CopyOptions,
+) -> Result<Preview, Failure> {
+    let inventory = Inventory::take(admin, source).await?;
+    inventory.check_schemas(&options.scope)?;
+    let preview = Preview { source: source.cluster_id().to_owned(), ..Preview::default() };
+    let mut planning = Planning { admin, source, options, preview, needed_bytes: 0 };
+    for (name, action) in inventory.actions(&options.scope) {
+        let mut row = TopicPreview { action: "leave", topic: name, ..TopicPreview::default() };
+        match (inventory.sources.get(&row.topic), action) {
+            (None, _) => row.reason = Some("the source no longer lists it".to_owned()),
+            (Some(topic), action) => planning.topic(topic, action, &mut row).await?,
+        }
+        planning.preview.topics.push(row);
+    }
+    if !options.scope.skips_groups {
+        planning.groups().await?;
+    }
+    if adds_access(&inventory, options) {
+        planning.access().await?;
+    }
+    planning.check_space().await?;
+    Ok(planning.preview)
+}
+
+impl Planning<'_> {
+    async fn topic(
+        &mut self,
+        topic: &Topic,
+        action: Action,
+        row: &mut TopicPreview,
+    ) -> Result<(), Failure> {
+        let asked: Vec<_> =
+            (0..topic.partitions.len()).map(|it| (topic.name.clone(), partition(it))).collect();
+        let starts = self.source.offsets(&asked, Boundary::Start).await;
+        let ends = self.source.offsets(&asked, Boundary::End).await;
+        let ranges: Result<Vec<_>, _> = starts
+            .into_iter()
+            .zip(ends)
+            .map(|(start, end)| start.and_then(|start| Ok((start, end?))))
+            .collect();
+        let ranges = ranges.unwrap_or_else(|error| {
+            self.preview.warnings.push(format!("topic {}: {error}", topic.name));
+            Vec::new()
+        });
+        row.partitions = topic.partitions.len();
+        row.records = ranges.iter().map(|(start, end)| end.since(*start).max(0)).sum();
+        match action {
+            Action::Follow(_) => row.action = "follow",
+            Action::Promoted => row.reason = Some("it is promoted".to_owned()),
+            Action::Leave(reason) => row.reason = Some(reason),
+            Action::Create => {
+                row.bytes = self.estimate(topic, &ranges, row.records).await;
+                row.reason = self.creation(topic, row).await?.err();
+            }
+        }
+        Ok(())
+    }
+
+    /// Fills in the settings, or returns the reason why the mirror cannot be created.
+    async fn creation(
+        &mut self,
+        topic: &Topic,
+        row: &mut TopicPreview,
+    ) -> Result<Result<(), String>, Failure> {
+        let read = self.source.topic_settings(std::slice::from_ref(&topic.name)).await;
+        let settings = match read.map_err(|error| of_source(&error))?.pop().transpose() {
+            Ok(read) => {
+                Settings::of(&topic.name, &read.unwrap_or_default(), &self.options.scope.settings)
+            }
+            Err(error) => return Ok(Err(error.to_string())),
+        };
+        self.preview.warnings.extend(settings.warning(&topic.name));
+        row.settings = settings.at_creation();
+        let validate =
+            |settings| self.admin.validate_topic(new_mirror(self.source, topic, settings));
+        let mut validated = validate(settings.at_creation()).await;
+        if let Err(error) = &validated
+            && error.code() == Some(ErrorCode::InvalidConfig)
+        {
+            let refusal = format!("the target refuses a setting: {error}");
+            validated = validate(settings.essential()).await;
+            self.preview.warnings.extend(validated.is_ok().then_some(refusal));
+        }
+        let created = match validated {
+            Ok(created) => created,
+            Err(error) => return Ok(Err(Failure::from(error).into_text())),
+        };
+        if row.settings.get("remote.storage.enable").is_none_or(|value| value != "true") {
+            let replicas = u64::from(created.replication_factor.unsigned_abs());
+            self.needed_bytes =
+                self.needed_bytes.saturating_add(row.bytes.unwrap_or(0).saturating_mul(replicas));
+        }
+        row.action = "create";
+        Ok(Ok(()))
+    }
+
+    /// Scales the first batches of the longest partition up to all offsets.
+    async fn estimate(
+        &self,
+        topic: &Topic,
+        ranges: &[(Offset, Offset)],
+        records: i64,
+    ) -> Option<u64> {
+        let (index, (offset, _)) =
+            ranges.iter().enumerate().max_by_key(|(_, (start, end))| end.since(*start))?;
+        let leader = topic.partitions.get(index)?;
+        let position = FetchPosition {
+            topic: topic.name.clone(),
+            topic_id: topic.id,
+            partition: partition(index),
+            leader_epoch: leader.epoch,
+            offset: *offset,
+        };
+        if records == 0 {
+            return Some(0);
+        }
+        let (partitions, wait) = (vec![position], Duration::ZERO);
+        let fetch =
+            Fetch { partitions, wait, bytes_max: SAMPLE_BYTES, partition_bytes_max: SAMPLE_BYTES };
+        let fetched = self.source.fetcher(leader.broker?).fetch(&fetch).await.ok()?.pop()?.ok()?;
+        let headers: Vec<_> =
+            BatchReader::new(fetched.batches).flatten().map(|it| it.header).collect();
+        let offsets =
+            headers.last()?.next_offset().since(headers.first()?.base_offset.min(*offset));
+        let bytes: u64 = headers.iter().map(|it| it.total_bytes() as u64).sum();
+        u64::try_from((i128::from(bytes) * i128::from(records)).checked_div(offsets.into())?).ok()
+    }
+
+    async fn groups(&mut self) -> Result<(), Failure> {
+        let mut groups = self.source.groups().await.map_err(|error| of_source(&error))?;
+        groups.retain(|group| group.name != PROGRESS_GROUP);
+        let Preview { topics, warnings, groups: copied, .. } = &mut self.preview;
+        let is_copied =
+            |name: &str| topics.iter().any(|it| it.topic == name && it.reason.is_none());
+        for (group, read) in groups.iter().zip(self.source.group_offsets(&groups).await) {
+            match read {
+                Ok(read) if read.offsets.iter().any(|it| is_copied(&it.topic)) => {
+                    copied.push(group.name.clone());
+                }
+                Ok(_) => {}
+                Err(error) => warnings.push(format!("group {}: {error}", group.name)),
+            }
+        }
+        Ok(())
+    }
+
+    async fn access(&mut self) -> Result<(), Failure> {
+        let Preview { warnings, acls, quotas, .. } = &mut self.preview;
+        let theirs = Rules::of_source(self.source, &self.options.scope, warnings).await?;
+        if Rules::of_target(self.admin, &theirs, warnings).await?.is_some() {
+            (*acls, *quotas) = theirs.counts();
+            warnings.extend(theirs.missing_logins(self.admin).await?);
+        }
+        Ok(())
+    }
+
+    async fn check_space(&mut self) -> Result<(), Failure> {
+        let brokers = self.admin.survey().await?.cluster.brokers;
+        let free: u64 = brokers.iter().flat_map(|it| &it.directories).map(|it| it.free_bytes).sum();
+        if self.needed_bytes > free {
+            self.preview.warnings.push(format!(
+                "the new mirrors need about {} with their replicas, and the target has {} free; \
+                 unless its defaults tier them, add disks, or tier them with --config \
+                 remote.storage.enable=true --config local.retention.bytes=SIZE",
+                values::size(self.needed_bytes),
+                values::size(free)
+            ));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,175 @@
+//! The fetches from the source. Each leader has two lanes, each with a connection and one fetch in
+//! flight: one lane for busy partitions, and one with a long wait for idle partitions. So a busy
+//! partition does not pay for thousands of idle partitions with each fetch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use thalweg_protocol::{BrokerId, Offset};
+use tokio::time::Instant;
+
+use super::budget::{BUDGET_BYTES, Budget};
+use crate::mirrors::Slot;
+use crate::plan::FetchId;
+use crate::source::{Fetch, FetchPosition, Fetched, Fetcher, Source, SourceError};
+
+const KIB: usize = 1024;
+const FETCH_BYTES_MIN: usize = 16 * KIB;
+const FETCH_BYTES_MAX: usize = 8 * KIB * KIB;
+const PARTITION_BYTES_MAX: usize = 2 * KIB * KIB;
+/// The size of a lane's first fetch, and of all fetches of idle partitions.
+const SMALL_BYTES: usize = 256 * KIB;
+
+const IDLE_WAIT: Duration = Duration::from_secs(3);
+/// A partition that joins the lane waits for the fetch in flight.
+const BUSY_WAIT: Duration = Duration::from_millis(50);
+/// The wait while a partition is about to join, and the pause after a small response.
+const SHORT_WAIT: Duration = Duration::from_millis(5);
+/// The pause for each partition of a fetch that had little to return.
+const PARTITION_PAUSE: Duration = Duration::from_micros(10);
+/// Fetches shrink if they take longer, because planners doubt a source that is silent for 10 s.
+const SLOW: Duration = Duration::from_secs(2);
+/// The longest pause for the sake of the rate, for the same reason.
+const RATE_PAUSE_MAX: Duration = Duration::from_secs(5);
+/// A lane that is unused for this long is closed, before the source closes its connection.
+const UNUSED: Duration = Duration::from_mins(1);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LaneKey {
+    pub(super) leader: BrokerId,
+    pub(super) is_idle: bool,
+}
+
+pub(super) struct Lane {
+    /// `None` while a fetch or a pause has it.
+    fetcher: Option<Fetcher>,
+    pub(super) waiting: BTreeMap<Slot, (FetchId, FetchPosition)>,
+    /// Partitions that leave the busy lane when this lane's next fetch begins.
+    pub(super) joining: BTreeSet<Slot>,
+    /// Whether a partition is left out only until its append has ended.
+    pub(super) is_hurried: bool,
+    bytes_max: usize,
+    used_at: Instant,
+}
+
+/// A fetch that has ended.
+pub(super) struct Returned {
+    pub(super) key: LaneKey,
+    pub(super) fetcher: Fetcher,
+    pub(super) asked: Vec<(Slot, FetchId, Offset)>,
+    pub(super) result: Result<Vec<Result<Fetched, SourceError>>, SourceError>,
+    bytes: usize,
+    took: Duration,
+}
+
+pub(super) struct Lanes {
+    source: Source,
+    open: BTreeMap<LaneKey, Lane>,
+    budget: Budget,
+    /// In bytes per second.
+    rate: Option<u64>,
+    /// The time until which the rate is used up.
+    paid_until: Instant,
+}
+
+impl Lanes {
+    pub(super) fn new(source: Source, rate: Option<u64>) -> Self {
+        let (budget, paid_until) = (Budget::new(), Instant::now());
+        Self { source, open: BTreeMap::new(), budget, rate, paid_until }
+    }
+
+    pub(super) fn lane(&mut self, leader: BrokerId, is_idle: bool) -> &mut Lane {
+        self.open.entry(LaneKey { leader, is_idle }).or_insert_with(|| Lane {
+            fetcher: Some(self.source.fetcher(leader)),
+            waiting: BTreeMap::new(),
+            joining: BTreeSet::new(),
+            is_hurried: false,
+            bytes_max: SMALL_BYTES,
+            used_at: Instant::now(),
+        })
+    }
+
+    /// The partitions that can move now, because their idle lane is free, with their leaders.
+    pub(super) fn take_joining(&mut self) -> Vec<(BrokerId, Slot)> {
+        let free = self.open.iter_mut().filter(|(_, lane)| lane.fetcher.is_some());
+        let taken = free.map(|(key, lane)| (key.leader, std::mem::take(&mut lane.joining)));
+        taken.flat_map(|(leader, slots)| slots.into_iter().map(move |it| (leader, it))).collect()
+    }
+
+    /// A fetch for each free lane with waiting partitions.
+    pub(super) fn begin(&mut self) -> Vec<impl Future<Output = Returned> + Send + use<>> {
+        self.open.retain(|_, lane| {
+            lane.fetcher.is_none() || !lane.waiting.is_empty() || lane.used_at.elapsed() < UNUSED
+        });
+        // A fetch that waits for records holds its reservation, so all lanes together leave some.
+        let mut share = BUDGET_BYTES / 2 / self.open.len().max(1);
+        if let Some(rate) = self.rate {
+            share =
+                share.min(usize::try_from(rate).unwrap_or(usize::MAX) / 2 / self.open.len().max(1));
+        }
+        let mut fetches = Vec::new();
+        for (key, lane) in self.open.iter_mut().filter(|(_, lane)| !lane.waiting.is_empty()) {
+            let Some(fetcher) = lane.fetcher.take() else { continue };
+            let wait = match (key.is_idle, std::mem::take(&mut lane.is_hurried)) {
+                (true, _) => IDLE_WAIT,
+                (false, true) => SHORT_WAIT,
+                (false, false) => BUSY_WAIT,
+            };
+            let waiting = std::mem::take(&mut lane.waiting).into_iter();
+            let (asked, partitions) = waiting
+                .map(|(slot, (id, position))| ((slot, id, position.offset), position))
+                .unzip();
+            let bytes_max = lane.bytes_max.min(share).max(FETCH_BYTES_MIN);
+            let partition_bytes_max = bytes_max.min(PARTITION_BYTES_MAX);
+            let request = Fetch { partitions, wait, bytes_max, partition_bytes_max };
+            fetches.push(fetch(*key, fetcher, asked, request, self.budget.clone()));
+        }
+        fetches
+    }
+
+    /// Adapts the size of the lane's fetches, and returns the pause before its next fetch.
+    pub(super) fn pause_after(&mut self, returned: &Returned) -> Duration {
+        let Returned { key, bytes, took, .. } = *returned;
+        let lane = self.lane(key.leader, key.is_idle);
+        if took > SLOW && !key.is_idle {
+            lane.bytes_max = (lane.bytes_max / 2).max(FETCH_BYTES_MIN);
+        } else if took < SLOW / 4 && bytes >= lane.bytes_max / 4 && !key.is_idle {
+            lane.bytes_max = (lane.bytes_max * 2).min(FETCH_BYTES_MAX);
+        }
+        let partitions = u32::try_from(returned.asked.len()).unwrap_or(u32::MAX);
+        let mut pause = Duration::ZERO;
+        if key.is_idle || bytes < SMALL_BYTES / 2 {
+            pause = SHORT_WAIT.saturating_sub(took).max(PARTITION_PAUSE * partitions);
+        }
+        if let Some(rate) = self.rate {
+            let now = Instant::now();
+            let cost =
+                Duration::from_micros((bytes as u64).saturating_mul(1_000_000) / rate.max(1));
+            self.paid_until = (self.paid_until.max(now) + cost).min(now + RATE_PAUSE_MAX);
+            pause = pause.max(self.paid_until - now);
+        }
+        pause
+    }
+
+    pub(super) fn free(&mut self, key: LaneKey, fetcher: Fetcher) {
+        let lane = self.lane(key.leader, key.is_idle);
+        (lane.fetcher, lane.used_at) = (Some(fetcher), Instant::now());
+    }
+}
+
+async fn fetch(
+    key: LaneKey,
+    mut fetcher: Fetcher,
+    asked: Vec<(Slot, FetchId, Offset)>,
+    request: Fetch,
+    budget: Budget,
+) -> Returned {
+    let reservation = budget.reserve(request.bytes_max).await;
+    let began_at = Instant::now();
+    let mut result = fetcher.fetch(&request).await;
+    let fetched = result.iter_mut().flatten().flatten();
+    let parts: Vec<_> = fetched.map(|it| &mut it.batches).collect();
+    let bytes = parts.iter().map(|part| part.len()).sum();
+    reservation.tie_to(parts);
+    Returned { key, fetcher, asked, result, bytes, took: began_at.elapsed() }
+}

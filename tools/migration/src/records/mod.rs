@@ -1,0 +1,8 @@
+//! The driver of the planners: it joins their requests, sends them, and returns the answers.
+
+mod budget;
+mod lanes;
+mod target;
+mod worker;
+
+pub(crate) use worker::copy_records;

@@ -1,0 +1,397 @@
+//! The driver of [`GroupRound`]: it reads the offsets of both clusters, and commits those of the
+//! source. A share group becomes a queue.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use thalweg_client::{
+    AdminError, CopiedOffset, ErrorCode, LeaderEpoch, MirrorAppend, MirrorError, Offset, TopicId,
+    TopicName,
+};
+use thalweg_foundation::MutexExt;
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::migration::PROGRESS_GROUP;
+use thalweg_operations::{Failure, values};
+use thalweg_protocol::TopicPartition;
+use tokio::time::sleep;
+
+use crate::context::{Context, Figures, mirror_state};
+use crate::inventory::REQUESTS_MAX;
+use crate::mirrors::Halt;
+use crate::plan::{
+    GroupCommit, GroupCommits, GroupKey, GroupRound, GroupStep, OurOffset, SourceOffset,
+};
+use crate::source::{Boundary, Group, GroupKind};
+
+/// The most groups in one description.
+const DESCRIBED_MAX: usize = 100;
+/// The pauses between the questions to mirrors that are behind.
+const PAUSE_MIN: Duration = Duration::from_millis(25);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// The purpose of a round.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Demand<'a> {
+    Changes,
+    /// Groups without members must get exactly the source's offsets.
+    Exact,
+    /// Only the groups with offsets in these topics, which must have no members unless they are excluded.
+    Promotion {
+        topics: &'a [String],
+        excluded: &'a [String],
+    },
+}
+
+pub(crate) struct GroupCopy {
+    context: Arc<Context>,
+    /// The source's last offsets in the partitions in which a group has moved.
+    moved: BTreeMap<GroupKey, Offset>,
+}
+
+/// One round.
+struct Pass<'a> {
+    context: &'a Context,
+    demand: Demand<'a>,
+    /// The running partitions, with the names of their topics.
+    partitions: BTreeMap<TopicPartition, TopicName>,
+    groups: Vec<Group>,
+    /// The groups that have members in the source, unless only changes are copied.
+    running_there: BTreeSet<String>,
+    running_here: BTreeSet<String>,
+    /// The offsets of groups that have members here.
+    moved: Vec<(GroupKey, Offset)>,
+    /// The groups with offsets in mirrors.
+    copied: BTreeSet<String>,
+    /// The first failure of each group.
+    failures: BTreeMap<String, String>,
+}
+
+impl GroupCopy {
+    pub(crate) const fn new(context: Arc<Context>) -> Self {
+        Self { context, moved: BTreeMap::new() }
+    }
+
+    /// Returns the groups that have offsets in mirrors. The failure of a group fails the round, but
+    /// the other groups are committed.
+    pub(crate) async fn run(&mut self, demand: Demand<'_>) -> Result<Vec<String>, Failure> {
+        let context = Arc::clone(&self.context);
+        let mut pass = Pass::begin(&context, demand).await?;
+        let mut round = GroupRound::new(!matches!(demand, Demand::Changes));
+        let mut pause = Duration::ZERO;
+        let result = loop {
+            match round.step(wall_clock()) {
+                GroupStep::ReadOurs => round.ours_read(pass.read_ours().await?),
+                GroupStep::ReadSource => round.source_read(pass.read_source().await?),
+                GroupStep::ReadEnds => {
+                    let ends = pass.read_ends().await;
+                    round.ends_read(wall_clock(), ends);
+                }
+                GroupStep::Confirm(partitions) => {
+                    sleep(pause).await;
+                    pause = (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX);
+                    pass.confirm(&mut round, partitions).await;
+                }
+                GroupStep::Commit(result) => break result,
+            }
+        };
+        pass.commit(&result).await;
+        self.note_moved(result.moved.into_iter().chain(pass.moved).collect());
+        if let Demand::Promotion { excluded, .. } = demand {
+            pass.failures.retain(|group, _| !excluded.contains(group));
+        }
+        if let Some((group, cause)) = pass.failures.pop_first() {
+            let others = values::count(pass.failures.len(), "other group");
+            let others =
+                if pass.failures.is_empty() { String::new() } else { format!(" and {others}") };
+            return Err(Failure::failed(format!(
+                "the offsets of group {group}{others} are not copied: {cause}"
+            )));
+        }
+        Figures::stamp(&context.figures.group_round_at);
+        Ok(pass.copied.into_iter().collect())
+    }
+
+    /// Finds the groups that have moved, and still commit in the source.
+    fn note_moved(&mut self, moved: BTreeMap<GroupKey, Offset>) {
+        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
+        let changed =
+            moved.iter().filter(|(key, now)| self.moved.get(key).is_some_and(|it| it != *now));
+        for ((group, at), _) in changed {
+            if let Some((_, partition)) = mirrors.at(*at) {
+                partition.groups_in_both.insert(group.clone(), now);
+                let text =
+                    format!("group {group} commits in both clusters, so it reads records twice");
+                self.context.notes.warn(&text);
+            }
+        }
+        self.moved = moved;
+    }
+}
+
+impl<'a> Pass<'a> {
+    async fn begin(context: &'a Context, demand: Demand<'a>) -> Result<Self, Failure> {
+        let mut groups = context.source.groups().await.map_err(|it| context.source_failed(&it))?;
+        groups.retain(|group| group.name != PROGRESS_GROUP);
+        let (mut partitions, now) = (BTreeMap::new(), wall_clock());
+        for mirror in context.mirrors.locked().current() {
+            let running =
+                mirror.partitions.iter().enumerate().filter(|it| mirror.is_running(it.1, now));
+            partitions.extend(
+                running.map(|(index, _)| (mirror.head.slot(index).at, mirror.head.name.clone())),
+            );
+        }
+        let mut running_there = BTreeSet::new();
+        // Before the offsets: a member that leaves may commit until then.
+        if !matches!(demand, Demand::Changes) {
+            let has_members = context.source.has_members(&groups).await;
+            let running = groups.iter().zip(has_members).filter(|(_, it)| it != &Ok(false));
+            running_there.extend(running.map(|(group, _)| group.name.clone()));
+        }
+        let (running_here, moved, copied, failures) = Default::default();
+        Ok(Self {
+            context,
+            demand,
+            partitions,
+            groups,
+            running_there,
+            running_here,
+            moved,
+            copied,
+            failures,
+        })
+    }
+
+    async fn read_ours(&mut self) -> Result<BTreeMap<GroupKey, OurOffset>, Failure> {
+        let (admin, mut ours) = (&self.context.admin, BTreeMap::new());
+        if self.groups.is_empty() || self.partitions.is_empty() {
+            return Ok(ours);
+        }
+        let listing = admin.list_groups(&[]).await?;
+        if let Some(shard) = listing.missing.first() {
+            let cause = &shard.error.message;
+            return Err(Failure::failed(format!(
+                "the target's list of groups is incomplete: {cause}"
+            )));
+        }
+        let is_theirs =
+            |name: &String| self.groups.binary_search_by(|it| it.name.cmp(name)).is_ok();
+        let names: Vec<_> =
+            listing.groups.into_iter().map(|it| it.group).filter(is_theirs).collect();
+        for names in names.chunks(DESCRIBED_MAX) {
+            for group in admin.describe_groups(names).await? {
+                if !group.members.is_empty() {
+                    self.running_here.insert(group.group.clone());
+                }
+                for topic in group.offsets {
+                    for it in topic.partitions.iter().filter(|it| it.committed != Offset::NONE) {
+                        let is_copied = it.leader_epoch == LeaderEpoch::COPIED;
+                        let offset = OurOffset {
+                            offset: it.committed,
+                            commit_time: it.commit_time,
+                            is_copied,
+                        };
+                        ours.insert(
+                            (group.group.clone(), TopicPartition::new(topic.topic, it.partition)),
+                            offset,
+                        );
+                    }
+                }
+            }
+        }
+        Ok(ours)
+    }
+
+    async fn read_source(&mut self) -> Result<BTreeMap<GroupKey, SourceOffset>, Failure> {
+        let ids: BTreeMap<&str, TopicId> =
+            self.partitions.iter().map(|(at, name)| (name.as_str(), at.topic)).collect();
+        let locate = |topic: &str, partition| {
+            Some(TopicPartition::new(*ids.get(topic)?, partition))
+                .filter(|at| self.partitions.contains_key(at))
+        };
+        let mut theirs = BTreeMap::new();
+        for (group, read) in
+            self.groups.iter().zip(self.context.source.group_offsets(&self.groups).await)
+        {
+            let name = &group.name;
+            let read = match read {
+                Ok(read) => read,
+                Err(error) => {
+                    self.failures
+                        .insert(name.clone(), self.context.source_failed(&error).into_text());
+                    continue;
+                }
+            };
+            let is_running = self.running_there.contains(name);
+            if let Demand::Promotion { topics, excluded } = self.demand {
+                let mut read_topics = read
+                    .offsets
+                    .iter()
+                    .map(|it| &it.topic)
+                    .chain(read.unstable.iter().map(|it| &it.0));
+                let Some(topic) = read_topics.find(|it| topics.contains(it)) else { continue };
+                if is_running && !excluded.contains(name) {
+                    return Err(Failure::failed(format!(
+                        "group {name} has offsets in topic {topic}, and members in the source; stop \
+                         them, or name the group with --exclude-group"
+                    )));
+                }
+            }
+            let is_unstable =
+                read.unstable.iter().any(|(topic, index)| locate(topic, *index).is_some());
+            if is_unstable && !is_running && !matches!(self.demand, Demand::Changes) {
+                self.failures.insert(
+                    name.clone(),
+                    "a transaction with its offsets is open in the source".into(),
+                );
+            }
+            for it in read.offsets {
+                let Some(at) = locate(&it.topic, it.partition) else { continue };
+                if self.running_here.contains(name) {
+                    self.moved.push(((name.clone(), at), it.offset));
+                } else {
+                    self.copied.insert(name.clone());
+                    theirs.insert(
+                        (name.clone(), at),
+                        SourceOffset { offset: it.offset, metadata: it.metadata },
+                    );
+                }
+            }
+        }
+        Ok(theirs)
+    }
+
+    /// An end that cannot be read is never reached, so the round waits as long as it may.
+    async fn read_ends(&self) -> BTreeMap<TopicPartition, Offset> {
+        let asked: Vec<_> =
+            self.partitions.iter().map(|(at, name)| (name.to_string(), at.partition)).collect();
+        let ends = self.context.source.offsets(&asked, Boundary::End).await;
+        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
+        let ends = self
+            .partitions
+            .keys()
+            .zip(ends)
+            .map(|(at, end)| (*at, end.unwrap_or(Offset::new(i64::MAX))));
+        ends.filter(|(at, end)| {
+            let known = mirrors.at(*at).and_then(|(_, it)| it.planner.progress(now).mirror);
+            known.is_none_or(|mirror| mirror.last_stable < *end)
+        })
+        .collect()
+    }
+
+    async fn confirm(&self, round: &mut GroupRound, partitions: Vec<TopicPartition>) {
+        let empty = |at: &TopicPartition| {
+            Some(MirrorAppend::new(self.partitions.get(at)?.clone(), at.topic, at.partition))
+        };
+        let appends: Vec<_> = partitions.iter().filter_map(empty).collect();
+        let results = self.context.admin.append_mirrored(&appends).await;
+        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
+        for (append, result) in appends.iter().zip(results) {
+            let at = TopicPartition::new(append.topic_id, append.partition);
+            if matches!(result, Err(MirrorError::NotMirror)) {
+                mirrors.halt(at.topic, Halt::Promoted);
+            }
+            let is_running = mirrors
+                .at(at)
+                .is_some_and(|(head, it)| head.halt.is_none() && it.stop(head, now).is_none());
+            match result {
+                _ if !is_running => round.forget(at),
+                Ok(ends) => round.confirmed(at, mirror_state(ends, None)),
+                Err(error) => self.context.notes.trouble("ask the target's mirrors", &error),
+            }
+        }
+    }
+
+    async fn commit(&mut self, result: &GroupCommits) {
+        if let Some(topic) = result.behind.first().and_then(|at| self.partitions.get(at)) {
+            self.context.notes.warn(&format!(
+                "offsets of groups are committed although topic {topic} has not caught up within a \
+                 minute, or has an open transaction; after a failover now, groups could lack their output"
+            ));
+        }
+        if !matches!(self.demand, Demand::Changes) {
+            for (group, _) in &result.inexact {
+                self.failures
+                    .insert(group.clone(), "a mirror that it reads has not caught up".into());
+            }
+        }
+        let mut commits = Vec::new();
+        for offsets in result.commits.chunk_by(|one, other| one.group == other.group) {
+            let index = self.groups.binary_search_by(|it| it.name.cmp(&offsets[0].group));
+            if let Some(group) = index.ok().and_then(|index| self.groups.get(index)) {
+                commits.push(self.commit_group(group, offsets));
+            }
+        }
+        let failures: Vec<_> = stream::iter(commits).buffer_unordered(REQUESTS_MAX).collect().await;
+        self.failures.extend(failures.into_iter().flatten());
+    }
+
+    /// Returns the group with its failure, if any.
+    async fn commit_group(
+        &self,
+        group: &Group,
+        commits: &[GroupCommit],
+    ) -> Option<(String, String)> {
+        let (admin, mut offsets) = (&self.context.admin, Vec::new());
+        for commit in commits {
+            let topic = self.partitions.get(&commit.partition)?.as_str();
+            let offset = CopiedOffset::new(topic, commit.partition.partition, commit.offset)
+                .metadata(&commit.metadata);
+            offsets.push(match commit.replaces {
+                Some(ours) => offset.replacing(ours.offset, ours.commit_time),
+                None => offset,
+            });
+        }
+        let committed = async {
+            if group.kind == GroupKind::Share {
+                // The settings come first, so that no record is delivered without them.
+                self.copy_settings(group).await?;
+                return Ok(admin.copy_queue_offsets(&group.name, offsets).await?);
+            }
+            Ok::<_, Failure>(admin.copy_group_offsets(&group.name, offsets).await?)
+        };
+        committed.await.err().map(|failure| (group.name.clone(), failure.into_text()))
+    }
+
+    async fn copy_settings(&self, queue: &Group) -> Result<(), Failure> {
+        let (Context { admin, source, notes, .. }, name) = (self.context, &queue.name);
+        let read = source.group_settings(std::slice::from_ref(queue)).await;
+        let theirs = match read.and_then(|mut all| all.pop().unwrap_or(Ok(Vec::new()))) {
+            Ok(theirs) => theirs,
+            Err(error) if error.is_retriable() => return Err(self.context.source_failed(&error)),
+            Err(error) => {
+                notes.warn(&format!("queue {name}: its settings are not copied: {error}"));
+                return Ok(());
+            }
+        };
+        let ours = admin.group_settings(name).await?;
+        let mut changes = Vec::new();
+        for it in theirs
+            .into_iter()
+            .filter(|it| !it.name.starts_with("consumer.") && !it.name.starts_with("streams."))
+        {
+            match ours.iter().find(|ours| ours.key == it.name) {
+                Some(ours) if ours.value != it.value => changes.push((it.name, Some(it.value))),
+                None if it.is_own => {
+                    notes.warn(&format!("queue {name}: its setting {} is unknown here", it.name));
+                }
+                _ => {}
+            }
+        }
+        if changes.is_empty() || admin.alter_group_settings(name, changes.clone()).await.is_ok() {
+            return Ok(());
+        }
+        for (key, value) in changes {
+            match admin.alter_group_settings(name, [(key.clone(), value)]).await {
+                Err(AdminError::Refused { code: ErrorCode::InvalidConfig, message, .. }) => {
+                    notes.warn(&format!(
+                        "queue {name}: the target refuses its setting {key}: {message}"
+                    ));
+                }
+                altered => drop(altered?),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,79 @@
+//! Compares the keys of the partitions that are `unverified`, once they have caught up.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_foundation::MutexExt;
+use thalweg_operations::clock::wall_clock;
+use tokio::time::sleep;
+
+use crate::context::Context;
+use crate::mirrors::{MirrorPartition, Slot};
+use crate::plan::Checked;
+use crate::verify::{Logs, Place, compare_keys};
+
+const LOOK: Duration = Duration::from_millis(250);
+/// A comparison reads both logs, so a partition gets at most one in this time.
+const INTERVAL_MS: i64 = 60 * 60_000;
+
+/// Works on one partition at a time, which bounds the memory.
+pub(crate) async fn compare_unverified(context: Arc<Context>) {
+    loop {
+        sleep(LOOK).await;
+        let mut logs = Logs::new(&context.admin, &context.source, &context.figures.compared_bytes);
+        for slot in due(&context) {
+            let Some((mut place, checked)) = begin(&context, slot) else { continue };
+            let compared = compare_keys(&mut logs, &mut place, checked.end).await;
+            let mut mirrors = context.mirrors.locked();
+            let Some((_, partition)) = mirrors.get(slot) else { continue };
+            match compared {
+                Ok(compared) => {
+                    partition.compared_at = Some(wall_clock());
+                    partition.difference = compared.err().map(|difference| {
+                        context.notes.warn(&format!("{place}: {difference}"));
+                        difference
+                    });
+                    if partition.difference.is_none() {
+                        partition.planner.keys_compared(checked);
+                    }
+                }
+                Err(failure) => context.notes.trouble("compare keys", &failure.into_text()),
+            }
+        }
+    }
+}
+
+fn due(context: &Context) -> Vec<Slot> {
+    let (mut mirrors, now, mut due) = (context.mirrors.locked(), wall_clock(), Vec::new());
+    let compacted = mirrors.current().filter(|it| it.head.limits.tombstone_retention_ms.is_some());
+    for mirror in compacted {
+        let is_promoted =
+            |names: &Vec<String>| names.iter().any(|it| it == mirror.head.name.as_str());
+        for (index, partition) in mirror.partitions.iter().enumerate() {
+            let has_turn = match &context.promoting {
+                Some(names) => is_promoted(names) && partition.difference.is_none(),
+                None => partition.compared_at.is_none_or(|at| now.since(at).abs() >= INTERVAL_MS),
+            };
+            if has_turn && partition.planner.progress(now).is_unverified {
+                due.push(mirror.head.slot(index));
+            }
+        }
+    }
+    due
+}
+
+/// The partition, and the end that an equal result would confirm. `None` until it has caught up.
+fn begin(context: &Context, slot: Slot) -> Option<(Place, Checked)> {
+    let (mut mirrors, now) = (context.mirrors.locked(), wall_clock());
+    let (head, partition) = mirrors.get(slot)?;
+    let progress = partition.planner.progress(now);
+    let checked = Checked { end: progress.mirror?.high_watermark, at: progress.caught_up_at? };
+    let place = Place {
+        name: head.name.to_string(),
+        at: slot.at,
+        source_id: head.source_id,
+        leader: partition.source_leader,
+    };
+    (progress.is_following && MirrorPartition::is_recent(&progress, now))
+        .then_some((place, checked))
+}

@@ -1,0 +1,18 @@
+//! The work that a copier repeats beside the records: everything that it reads from the source by
+//! polling, and its reports.
+
+mod access;
+mod groups;
+mod keys;
+mod leaders;
+mod promoted;
+mod reports;
+mod topics;
+
+pub(crate) use access::{AccessRound, adds_access};
+pub(crate) use groups::{Demand, GroupCopy};
+pub(crate) use keys::compare_unverified;
+pub(crate) use leaders::follow_leaders;
+pub(crate) use promoted::has_grown;
+pub(crate) use reports::{Reporter, forget_reports};
+pub(crate) use topics::TopicRound;

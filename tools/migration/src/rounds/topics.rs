@@ -1,0 +1,337 @@
+//! The round for topics: it creates mirrors, and copies new partitions and changed settings.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::{FutureExt, StreamExt, stream};
+use thalweg_client::{
+    AdminError, AlterTopic, DescribedTopic, ErrorCode, MirrorAppend, MirrorError, PartitionIndex,
+    TopicId, TopicName,
+};
+use thalweg_foundation::MutexExt;
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::migration::{self, Reported};
+use thalweg_operations::{Failure, values};
+
+use super::leaders::{apply, read_leaders};
+use super::promoted::Promoted;
+use crate::context::{Context, Figures};
+use crate::inventory::{Action, Inventory, Origin, REQUESTS_MAX, Role, new_mirror};
+use crate::mirrors::{Halt, Limits, MirrorPartition, partition};
+use crate::settings::{Settings, setting, tombstone_retention, unsaved_bytes_max};
+use crate::source::{Setting, SourceError, Topic};
+
+/// The most unchanged mirrors whose settings one round compares. Later rounds take the others.
+const COMPARED_MAX: usize = 200;
+
+type Reports = BTreeMap<(TopicId, PartitionIndex), Reported>;
+
+pub(crate) struct TopicRound {
+    context: Arc<Context>,
+    pub(crate) inventory: Inventory,
+    /// The selected topics that have no mirror, with the reasons.
+    pub(crate) left: BTreeMap<String, String>,
+    promoted: Promoted,
+    /// The number of mirrors whose settings were compared so far.
+    turn: usize,
+}
+
+/// The work on one topic.
+struct Visit<'a> {
+    context: &'a Context,
+    name: &'a str,
+    source: Option<&'a Topic>,
+    settings: Option<Result<Vec<Setting>, SourceError>>,
+    is_new: bool,
+    reports: &'a Reports,
+}
+
+enum Visited {
+    Described(Box<DescribedTopic>),
+    Left(String),
+    /// Somebody else has created or deleted the topic meanwhile.
+    Changed,
+}
+
+impl TopicRound {
+    pub(crate) fn new(context: Arc<Context>, inventory: Inventory) -> Self {
+        Self { context, inventory, left: BTreeMap::new(), promoted: Promoted::default(), turn: 0 }
+    }
+
+    /// Lists the topics of both clusters again, and works on them. A whole round compares the
+    /// settings of all mirrors.
+    pub(crate) async fn run(&mut self, is_whole: bool) -> Result<(), Failure> {
+        self.inventory.sources = read_leaders(&self.context).await?;
+        self.inventory.list_targets(&self.context.admin).await?;
+        self.work(is_whole).await
+    }
+
+    /// Works on the topics of the inventory. The failure of one topic does not hold up the others.
+    pub(crate) async fn work(&mut self, is_whole: bool) -> Result<(), Failure> {
+        let context = Arc::clone(&self.context);
+        let (due, has_strangers) = self.choose(is_whole);
+        let reports =
+            if has_strangers { migration::reports(&context.admin).await? } else { Reports::new() };
+        let mut failure = None;
+        for names in due.chunks(COMPARED_MAX) {
+            for (name, visited) in self.visit_all(names, &reports).await? {
+                match visited {
+                    Ok(Visited::Described(topic)) => self.described(&topic).await?,
+                    Ok(Visited::Left(reason)) => drop(self.left.insert(name, reason)),
+                    Ok(Visited::Changed) => {}
+                    Err(cause) => failure = Some(cause),
+                }
+            }
+        }
+        for (name, reason) in &self.left {
+            context.notes.warn(&format!("topic {name} is not copied: {reason}"));
+        }
+        self.promoted.watch(&context).await;
+        failure.map_or(Ok(()), Err)?;
+        Figures::stamp(&context.figures.topic_round_at);
+        Ok(())
+    }
+
+    /// The topics to visit, and whether any of them is a mirror that this copier does not know yet.
+    fn choose(&mut self, is_whole: bool) -> (Vec<String>, bool) {
+        let (Context { options, promoting, mirrors, .. }, inventory) =
+            (&*self.context, &self.inventory);
+        let mut mirrors = mirrors.locked();
+        mirrors.by_id.retain(|id, it| {
+            inventory.targets.get(it.head.name.as_str()).is_some_and(|it| it.0 == *id)
+        });
+        self.left.clear();
+        let (mut due, mut unchanged, mut has_strangers) = (Vec::new(), Vec::new(), false);
+        for (name, action) in inventory.actions(&options.scope) {
+            let count = inventory.sources.get(&name).map_or(0, |it| it.partitions.len());
+            match action {
+                Action::Follow(id) => match mirrors.by_id.get(&id) {
+                    Some(it) if it.head.halt == Some(Halt::Promoted) => due.push(name),
+                    Some(it) if it.head.halt.is_none() && it.partitions.len() < count => {
+                        due.push(name);
+                    }
+                    Some(_) => unchanged.push(name),
+                    None => {
+                        has_strangers = true;
+                        due.push(name);
+                    }
+                },
+                // A topic that is being created may have no partitions yet.
+                Action::Create if promoting.is_none() && count > 0 => due.push(name),
+                Action::Leave(reason) if promoting.is_none() => {
+                    drop(self.left.insert(name, reason));
+                }
+                _ => {}
+            }
+        }
+        if !is_whole && unchanged.len() > COMPARED_MAX {
+            let first = self.turn % unchanged.len();
+            unchanged.rotate_left(first);
+            unchanged.truncate(COMPARED_MAX);
+            self.turn += COMPARED_MAX;
+        }
+        due.append(&mut unchanged);
+        (due, has_strangers)
+    }
+
+    async fn visit_all(
+        &self,
+        names: &[String],
+        reports: &Reports,
+    ) -> Result<Vec<(String, Result<Visited, Failure>)>, Failure> {
+        let (context, sources) = (&*self.context, &self.inventory.sources);
+        let listed: Vec<_> = names.iter().filter(|it| sources.contains_key(*it)).cloned().collect();
+        let settings = context.source.topic_settings(&listed).await;
+        let settings = settings.map_err(|it| context.source_failed(&it))?;
+        let mut settings: BTreeMap<_, _> = listed.into_iter().zip(settings).collect();
+        let mut visits = Vec::new();
+        for name in names {
+            let (source, is_new) = (sources.get(name), !self.inventory.targets.contains_key(name));
+            let visit =
+                Visit { context, name, source, settings: settings.remove(name), is_new, reports };
+            visits.push(async move { (name.clone(), visit.run().await) }.boxed());
+        }
+        Ok(stream::iter(visits).buffered(REQUESTS_MAX).collect().await)
+    }
+
+    /// Stores the role of a topic, and ends the work on a mirror that was promoted.
+    async fn described(&mut self, topic: &DescribedTopic) -> Result<(), Failure> {
+        let role = Role::of(topic);
+        if let Role::Promoted(end_epoch) = role {
+            self.promoted.add(&self.context, topic, end_epoch).await?;
+        }
+        self.inventory.targets.insert(topic.name.clone(), (topic.id, role));
+        Ok(())
+    }
+}
+
+impl Visit<'_> {
+    async fn run(self) -> Result<Visited, Failure> {
+        let Self { context, name, .. } = self;
+        let settings = match &self.settings {
+            Some(Ok(source)) => Some(Settings::of(name, source, &context.options.scope.settings)),
+            Some(Err(error)) if error.is_retriable() => return Err(context.source_failed(error)),
+            Some(Err(error)) if self.is_new => return Ok(Visited::Left(error.to_string())),
+            Some(Err(error)) => {
+                context.notes.warn(&format!("topic {name}: its settings are not copied: {error}"));
+                None
+            }
+            None => None,
+        };
+        if self.is_new
+            && let Some((source, settings)) = self.source.zip(settings.as_ref())
+            && let Some(instead) = self.create(source, settings).await?
+        {
+            return Ok(instead);
+        }
+        let mut topic = match context.admin.describe_topic_metadata(name).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => {
+                return Ok(Visited::Changed);
+            }
+            topic => topic?,
+        };
+        let Role::Mirror(origin) = Role::of(&topic) else {
+            return Ok(Visited::Described(topic.into()));
+        };
+        if origin.cluster == context.source.cluster_id() {
+            let topic_name = TopicName::new(name).map_err(Failure::from_error)?;
+            if self.alter(&topic_name, &topic, &origin, settings.as_ref()).await? {
+                topic = context.admin.describe_topic_metadata(name).await?;
+            }
+            self.adopt(topic_name, &topic, &origin, settings.as_ref());
+        }
+        Ok(Visited::Described(topic.into()))
+    }
+
+    /// Returns `None` if the mirror was created.
+    async fn create(
+        &self,
+        source: &Topic,
+        settings: &Settings,
+    ) -> Result<Option<Visited>, Failure> {
+        let Self { context, name, .. } = *self;
+        let new = |settings| new_mirror(&context.source, source, settings);
+        let mut created = context.admin.create_topic(new(settings.at_creation())).await;
+        if created.as_ref().is_err_and(|it| it.code() == Some(ErrorCode::InvalidConfig)) {
+            // The other settings follow one by one, so that only the refused ones are missing.
+            created = context.admin.create_topic(new(settings.essential())).await;
+        }
+        match created {
+            Ok(_) => {
+                let partitions = values::count(source.partitions.len(), "partition");
+                context.notes.note(&format!("created mirror {name} with {partitions}"));
+                Ok(None)
+            }
+            Err(AdminError::Refused { code: ErrorCode::TopicExists, .. }) => {
+                Ok(Some(Visited::Changed))
+            }
+            Err(error @ AdminError::Unreachable { .. }) => Err(error.into()),
+            Err(error) => Ok(Some(Visited::Left(Failure::from(error).into_text()))),
+        }
+    }
+
+    /// Copies the number of partitions and the settings. Returns whether there was a difference.
+    async fn alter(
+        &self,
+        name: &TopicName,
+        topic: &DescribedTopic,
+        origin: &Origin,
+        settings: Option<&Settings>,
+    ) -> Result<bool, Failure> {
+        let Context { admin, notes, mirrors, promoting, .. } = self.context;
+        let Some(source) = self.source.filter(|it| !origin.excludes(it)) else { return Ok(false) };
+        // Until the source has confirmed the records, the settings may be those of another topic.
+        let (is_halted, is_confirmed) =
+            mirrors.locked().by_id.get(&topic.id).map_or((false, self.is_new), |it| {
+                (it.head.halt.is_some(), it.partitions.iter().all(|it| it.planner.is_confirmed()))
+            });
+        let settings = settings.filter(|_| promoting.is_none());
+        if let Some(warning) = settings.and_then(|it| it.warning(self.name)) {
+            notes.warn(&warning);
+        }
+        let changes =
+            settings.filter(|_| is_confirmed).map(|it| it.changes(topic)).unwrap_or_default();
+        let has_grown = source.partitions.len() > topic.partitions.len();
+        if is_halted
+            || (changes.is_empty() && !has_grown)
+            || !self.is_still_mirror(name, topic.id).await?
+        {
+            return Ok(false);
+        }
+        let alter = || AlterTopic::new(self.name);
+        if has_grown {
+            let count = partition(source.partitions.len()).get();
+            self.report(admin.alter_topic(alter().partitions(count)).await, "the new partitions")?;
+        }
+        let all = changes.iter().fold(alter(), |all, (key, value)| all.set(key, value));
+        if !changes.is_empty() && admin.alter_topic(all).await.is_err() {
+            for (key, value) in changes {
+                let altered = admin.alter_topic(alter().set(&key, &value)).await;
+                self.report(altered, &format!("{key}={value}"))?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Asks the mirror's leader, after the source was read. After a promotion, the old topic may
+    /// get settings that would delete our records.
+    async fn is_still_mirror(&self, name: &TopicName, id: TopicId) -> Result<bool, Failure> {
+        let empty = [MirrorAppend::new(name.clone(), id, partition(0))];
+        match self.context.admin.append_mirrored(&empty).await.pop() {
+            Some(Ok(_)) => Ok(true),
+            // The leader of a new mirror may not be ready, and the next round tries again.
+            Some(Err(error @ MirrorError::Failed(_))) if !self.is_new => {
+                Err(Failure::failed(format!("topic {name}: {error}")))
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// Turns a refusal into a warning.
+    fn report(&self, altered: Result<(), AdminError>, change: &str) -> Result<(), Failure> {
+        match altered {
+            Err(AdminError::Refused { message, .. }) => {
+                let name = self.name;
+                self.context
+                    .notes
+                    .warn(&format!("topic {name}: the target refuses {change}: {message}"));
+                Ok(())
+            }
+            altered => Ok(altered?),
+        }
+    }
+
+    /// Gives each partition of the mirror a planner.
+    fn adopt(
+        &self,
+        name: TopicName,
+        topic: &DescribedTopic,
+        origin: &Origin,
+        settings: Option<&Settings>,
+    ) {
+        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
+        let mirror = mirrors.adopt(name, topic.id, origin.clone());
+        let same = self.source.filter(|it| !origin.excludes(it));
+        let count = same.map_or(usize::MAX, |it| it.partitions.len());
+        let is_fresh = mirror.partitions.is_empty();
+        for described in topic.partitions.iter().take(count).skip(mirror.partitions.len()) {
+            let earlier = self.reports.get(&(topic.id, described.partition)).cloned();
+            mirror.partitions.push(MirrorPartition::new(now, origin, earlier.unwrap_or_default()));
+        }
+        for (partition, described) in mirror.partitions.iter_mut().zip(&topic.partitions) {
+            partition.our_leader = described.leader;
+        }
+        let tombstones = settings.and_then(|it| it.tombstone_retention_ms);
+        mirror.configure(Limits {
+            tombstone_retention_ms: tombstones
+                .or_else(|| tombstone_retention(|it| setting(topic, it))),
+            unsaved_bytes_max: unsaved_bytes_max(topic, self.context.options.unsaved_bytes_min),
+        });
+        // The leaders of the inventory may be older than those that the planners have.
+        match self.source {
+            Some(source) if is_fresh => apply(&mut mirrors, topic.id, source, now),
+            None if is_fresh => self.context.leaders_wanted.notify_one(),
+            _ => {}
+        }
+    }
+}

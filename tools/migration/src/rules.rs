@@ -1,0 +1,163 @@
+//! The ACLs and quotas of a cluster, and the changes that turn one set into another.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use thalweg_client::access::{Acl, AclFilter, Quota, QuotaEntity, QuotaKey, QuotaValue};
+use thalweg_client::{AccessChange, Admin, AdminError, ErrorCode};
+use thalweg_operations::{Failure, values};
+
+use crate::inventory::of_source;
+use crate::options::Scope;
+use crate::source::{Described, Source, SourceError};
+
+/// The most users that a warning names.
+const NAMED_MAX: usize = 20;
+
+/// The ACLs and quotas of a cluster. A list is `None` if it is skipped or hidden.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rules {
+    pub(crate) acls: Option<BTreeSet<Acl>>,
+    pub(crate) quotas: Option<BTreeMap<(QuotaEntity, QuotaKey), QuotaValue>>,
+}
+
+impl Rules {
+    /// Adds a warning for each thing that the source hides, or that we cannot store.
+    pub(crate) async fn of_source(
+        source: &Source,
+        scope: &Scope,
+        warnings: &mut Vec<String>,
+    ) -> Result<Self, Failure> {
+        let mut rules = Self::default();
+        if !scope.skips_acls {
+            rules.acls = shown(source.acls().await, "ACLs", warnings)?.map(BTreeSet::from_iter);
+        }
+        if !scope.skips_quotas {
+            rules.quotas = shown(source.quotas().await, "quotas", warnings)?.map(by_entity);
+        }
+        Ok(rules)
+    }
+
+    /// The lists that `source` has, too. `None` if the target is open, which is then a warning.
+    pub(crate) async fn of_target(
+        admin: &Admin,
+        source: &Self,
+        warnings: &mut Vec<String>,
+    ) -> Result<Option<Self>, Failure> {
+        let listed = async {
+            let mut rules = Self::default();
+            if source.acls.is_some() {
+                rules.acls =
+                    Some(admin.list_acls(AclFilter::default()).await?.into_iter().collect());
+            }
+            if source.quotas.is_some() {
+                rules.quotas = Some(by_entity(admin.list_quotas().await?));
+            }
+            Ok::<_, AdminError>(rules)
+        };
+        match listed.await {
+            Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => {
+                warnings.extend((source.counts() != (0, 0)).then(|| {
+                    format!(
+                        "the source has {}, but the target is open and takes none; after \
+                         `thalweg security init`, a run with --once --follow-access adds them",
+                        source.summary()
+                    )
+                }));
+                Ok(None)
+            }
+            rules => Ok(Some(rules.map_err(|error| with_hint(error.into()))?)),
+        }
+    }
+
+    /// The numbers of ACLs and of quotas.
+    pub(crate) fn counts(&self) -> (usize, usize) {
+        (self.acls.as_ref().map_or(0, BTreeSet::len), self.quotas.as_ref().map_or(0, BTreeMap::len))
+    }
+
+    pub(crate) fn summary(&self) -> String {
+        let (acls, quotas) = self.counts();
+        format!("{} and {}", values::count(acls, "ACL"), values::count(quotas, "quota"))
+    }
+
+    /// The changes that add these rules to `other`. Denials come first, so that no moment allows more.
+    pub(crate) fn additions(&self, other: &Self, replaces_quotas: bool) -> Vec<AccessChange> {
+        let lacks = |acl: &&Acl| other.acls.as_ref().is_none_or(|acls| !acls.contains(acl));
+        let mut acls: Vec<_> = self.acls.iter().flatten().filter(lacks).cloned().collect();
+        acls.sort_by_key(|acl| acl.permission);
+        let mut changes: Vec<_> = acls.into_iter().map(AccessChange::AddAcl).collect();
+        for (subject, value) in self.quotas.iter().flatten() {
+            let present = other.quotas.as_ref().and_then(|quotas| quotas.get(subject));
+            if present.is_none_or(|present| replaces_quotas && present != value) {
+                let (entity, key) = subject.clone();
+                changes.push(AccessChange::SetQuota(Quota { entity, key, value: *value }));
+            }
+        }
+        changes
+    }
+
+    /// The changes that remove the rules that `earlier` has and these lack. Denials go last.
+    pub(crate) fn removals(&self, earlier: &Self) -> Vec<AccessChange> {
+        let mut changes = Vec::new();
+        if let Some((now, earlier)) = self.acls.as_ref().zip(earlier.acls.as_ref()) {
+            let mut removed: Vec<_> = earlier.difference(now).collect();
+            removed.sort_by_key(|acl| std::cmp::Reverse(acl.permission));
+            changes.extend(
+                removed.into_iter().map(|it| AccessChange::RemoveAcls(AclFilter::exactly(it))),
+            );
+        }
+        if let Some((now, earlier)) = self.quotas.as_ref().zip(earlier.quotas.as_ref()) {
+            let removed = earlier.keys().filter(|it| !now.contains_key(it)).cloned();
+            changes.extend(removed.map(|(entity, key)| AccessChange::RemoveQuota { entity, key }));
+        }
+        changes
+    }
+
+    /// A warning that names the users of these ACLs that have no password in the target.
+    pub(crate) async fn missing_logins(&self, admin: &Admin) -> Result<Option<String>, Failure> {
+        let mut users: BTreeSet<_> =
+            self.acls.iter().flatten().map(|acl| acl.user.as_str()).collect();
+        if users.is_empty() {
+            return Ok(None);
+        }
+        let known = admin.list_users().await?;
+        users.retain(|user| {
+            !["*", "ANONYMOUS"].contains(user) && !known.iter().any(|it| it.name == *user)
+        });
+        let more = users.len().saturating_sub(NAMED_MAX);
+        let mut named: Vec<_> = users.into_iter().take(NAMED_MAX).map(str::to_owned).collect();
+        named.extend((more > 0).then(|| format!("and {more} more")));
+        Ok((!named.is_empty()).then(|| {
+            format!(
+                "passwords are not copied, and these users have none here: {}; `thalweg user add` \
+                 adds those that log in without a certificate or a token",
+                named.join(", ")
+            )
+        }))
+    }
+}
+
+fn by_entity(quotas: Vec<Quota>) -> BTreeMap<(QuotaEntity, QuotaKey), QuotaValue> {
+    quotas.into_iter().map(|it| ((it.entity, it.key), it.value)).collect()
+}
+
+fn shown<T>(
+    listed: Result<Described<T>, SourceError>,
+    things: &str,
+    warnings: &mut Vec<String>,
+) -> Result<Option<Vec<T>>, Failure> {
+    match listed {
+        Ok(Described { items, left_out }) => {
+            warnings.extend(left_out);
+            Ok(Some(items))
+        }
+        Err(error) if error.is_retriable() => Err(of_source(&error)),
+        Err(error) => {
+            warnings.push(format!("the source's {things} are left out: {error}"));
+            Ok(None)
+        }
+    }
+}
+
+pub(crate) fn with_hint(failure: Failure) -> Failure {
+    failure.map_text(|text| format!("{text}\n  hint: --skip acls,quotas leaves them out"))
+}

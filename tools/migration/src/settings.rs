@@ -1,0 +1,197 @@
+//! Decides which settings of a source's topic its mirror gets.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use thalweg_base::config::{TopicOverrides, TopicSources};
+use thalweg_client::DescribedTopic;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+
+use crate::source::Setting;
+
+const CLEANUP_POLICY: &str = "cleanup.policy";
+/// Before Kafka 3.6, the only limit for timestamps.
+const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
+const TIMESTAMP_AFTER: &str = "message.timestamp.after.max.ms";
+
+/// Settings that describe the source's brokers and disks. Kafka's default for `flush.messages`
+/// would mean `durability=replicated`.
+const LEFT_OUT: [&str; 8] = [
+    "mirror.",
+    "remote.",
+    "local.",
+    "flush.",
+    "unclean.",
+    "leader.replication.throttled.",
+    "follower.replication.throttled.",
+    "min.insync.replicas",
+];
+
+static BUILT_IN: LazyLock<BTreeMap<&'static str, String>> = LazyLock::new(|| {
+    TopicSources::default().describe().into_iter().map(|it| (it.key, it.value)).collect()
+});
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Settings {
+    /// The source's effective values, in normal form.
+    copied: BTreeMap<String, String>,
+    /// The values that only the creation of the mirror sets.
+    fixed: BTreeMap<String, String>,
+    /// The topic's own settings that are not copied, as `key=value`.
+    left_out: Vec<String>,
+    /// The source's `delete.retention.ms`, if the topic is compacted.
+    pub(crate) tombstone_retention_ms: Option<i64>,
+}
+
+impl Settings {
+    /// `chosen` are the settings that the user has given for all new mirrors.
+    pub(crate) fn of(topic: &str, source: &[Setting], chosen: &[(String, String)]) -> Self {
+        let value = |name: &str| source.iter().find(|it| it.name == name).map(|it| &*it.value);
+        let fixed = if topic == SCHEMAS_TOPIC {
+            let registry = [("schema.registry", "true"), (CLEANUP_POLICY, "compact")];
+            registry.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+        } else {
+            chosen.iter().cloned().collect()
+        };
+        let tombstone_retention_ms = tombstone_retention(value);
+        let mut settings = Self { fixed, tombstone_retention_ms, ..Self::default() };
+        for Setting { name, value: text, is_own } in source {
+            let is_inherited = match name.as_str() {
+                // Kafka's default has another reason, and would only slow our syncs down.
+                "preallocate" => false,
+                TIMESTAMP_DIFFERENCE => value(TIMESTAMP_AFTER).is_none(),
+                name => BUILT_IN.contains_key(name),
+            };
+            if settings.fixed.contains_key(name) || !(*is_own || is_inherited) {
+                continue;
+            }
+            match normal(name, text).filter(|_| !LEFT_OUT.iter().any(|it| name.starts_with(it))) {
+                Some(normal) => drop(settings.copied.insert(name.clone(), normal)),
+                None if *is_own => settings.left_out.push(format!("{name}={text}")),
+                None => {}
+            }
+        }
+        settings
+    }
+
+    /// The settings of a new mirror.
+    pub(crate) fn at_creation(&self) -> BTreeMap<String, String> {
+        let differing = self.copied.iter().filter(|it| BUILT_IN.get(it.0.as_str()) != Some(it.1));
+        differing.chain(&self.fixed).map(|(name, value)| (name.clone(), value.clone())).collect()
+    }
+
+    /// The settings without which a new mirror would be wrong.
+    pub(crate) fn essential(&self) -> BTreeMap<String, String> {
+        let mut settings = self.at_creation();
+        settings.retain(|name, _| name == CLEANUP_POLICY || self.fixed.contains_key(name));
+        settings
+    }
+
+    /// The source's values from which those of the mirror differ.
+    pub(crate) fn changes(&self, mirror: &DescribedTopic) -> Vec<(String, String)> {
+        let ours = |name: &str| normal(name, setting(mirror, name)?);
+        let differing = self.copied.iter().filter(|it| ours(it.0).as_ref() != Some(it.1));
+        differing.map(|(name, value)| (name.clone(), value.clone())).collect()
+    }
+
+    pub(crate) fn warning(&self, topic: &str) -> Option<String> {
+        (!self.left_out.is_empty()).then(|| {
+            format!(
+                "topic {topic}: these settings are not copied, because they are unknown here or \
+                 belong to the source's brokers: {}; `thalweg topic alter` sets those that you want",
+                self.left_out.join(", ")
+            )
+        })
+    }
+}
+
+fn normal(name: &str, value: &str) -> Option<String> {
+    TopicOverrides::from_entries([(name, value)]).ok()?.normalized().get(name).cloned()
+}
+
+pub(crate) fn setting<'a>(topic: &'a DescribedTopic, name: &str) -> Option<&'a str> {
+    topic.configs.iter().find(|it| it.key == name).map(|it| it.value.as_str())
+}
+
+/// The `delete.retention.ms` among these settings, if they are those of a compacted topic.
+pub(crate) fn tombstone_retention<'a>(value: impl Fn(&str) -> Option<&'a str>) -> Option<i64> {
+    let retention_ms = value("delete.retention.ms").and_then(|it| it.parse().ok());
+    value(CLEANUP_POLICY)?.contains("compact").then_some(retention_ms.unwrap_or(0))
+}
+
+/// The bytes that may wait for their upload before a partition pauses, if the mirror uploads.
+pub(crate) fn unsaved_bytes_max(mirror: &DescribedTopic, bytes_min: u64) -> Option<u64> {
+    let is_on = |name| setting(mirror, name) == Some("true");
+    let bytes = |name| setting(mirror, name).and_then(|it| it.parse::<i64>().ok());
+    let local = bytes("local.retention.bytes").filter(|it| *it != -2).or(bytes("retention.bytes"));
+    let local = local.and_then(|it| u64::try_from(it).ok()).unwrap_or(0);
+    (is_on("remote.storage.enable") && !is_on("remote.log.copy.disable"))
+        .then_some(local.max(bytes_min))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A setting that begins with `!` is the topic's own.
+    fn settings(topic: &str, source: &[&str], chosen: &[(&str, &str)]) -> Settings {
+        let setting = |text: &&str| {
+            let (name, value) = text.trim_start_matches('!').split_once('=').unwrap();
+            Setting { name: name.into(), value: value.into(), is_own: text.starts_with('!') }
+        };
+        let chosen: Vec<_> = chosen.iter().map(|it| (it.0.to_owned(), it.1.to_owned())).collect();
+        Settings::of(topic, &source.iter().map(setting).collect::<Vec<_>>(), &chosen)
+    }
+
+    fn created(settings: &Settings) -> Vec<String> {
+        settings.at_creation().iter().map(|(name, value)| format!("{name}={value}")).collect()
+    }
+
+    #[test]
+    fn defaults_of_the_source_are_copied_where_ours_differ() {
+        let source = [
+            "retention.ms=1000",
+            "segment.ms=604800000",
+            "!cleanup.policy=delete,compact",
+            "delete.retention.ms=5",
+            "flush.messages=9223372036854775807",
+            "preallocate=false",
+            "message.format.version=2.8-IV1",
+        ];
+        let settings = settings("orders", &source, &[]);
+        let expected =
+            ["cleanup.policy=compact,delete", "delete.retention.ms=5", "retention.ms=1000"];
+        assert_eq!(created(&settings), expected);
+        assert_eq!((settings.tombstone_retention_ms, settings.warning("orders")), (Some(5), None));
+    }
+
+    #[test]
+    fn own_settings_that_are_left_out_are_listed() {
+        let source = ["!confluent.x=1", "!min.insync.replicas=2", "!segment.bytes=1", "other.y=2"];
+        let settings = settings("orders", &source, &[]);
+        assert_eq!(created(&settings), [""; 0]);
+        assert_eq!(
+            settings.left_out,
+            ["confluent.x=1", "min.insync.replicas=2", "segment.bytes=1"]
+        );
+    }
+
+    #[test]
+    fn old_limit_for_timestamps_is_copied_only_alone() {
+        let (old, new) = (format!("{TIMESTAMP_DIFFERENCE}=7"), format!("{TIMESTAMP_AFTER}=8"));
+        assert_eq!(created(&settings("orders", &[&old], &[])), [old.as_str()]);
+        assert_eq!(created(&settings("orders", &[&old, &new], &[])), [new.as_str()]);
+    }
+
+    #[test]
+    fn chosen_settings_replace_those_of_the_source() {
+        let (source, chosen) = (["!retention.ms=1"], [("retention.ms", "-1")]);
+        let orders = settings("orders", &source, &chosen);
+        assert_eq!(
+            (created(&orders), orders.copied.len()),
+            (vec!["retention.ms=-1".to_owned()], 0)
+        );
+        let expected = ["cleanup.policy=compact", "retention.ms=1", "schema.registry=true"];
+        assert_eq!(created(&settings("_schemas", &source, &chosen)), expected);
+    }
+}

@@ -1,0 +1,260 @@
+//! `verify`: compares topics, records, keys, groups and ACLs, and names the first difference.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures_util::future::try_join_all;
+use serde::Serialize;
+use thalweg_client::{Admin, DescribedGroup, ErrorCode, LeaderEpoch, Offset, TopicId};
+use thalweg_operations::migration::PROGRESS_GROUP;
+use thalweg_operations::{Failure, values};
+use thalweg_protocol::TopicPartition;
+
+use super::keys::compare_keys;
+use super::logs::{Logs, Place};
+use super::records::compare_records;
+use crate::inventory::{Action, Inventory, Role, of_source};
+use crate::mirrors::partition;
+use crate::options::Scope;
+use crate::plan::Side;
+use crate::rules::Rules;
+use crate::settings::{Settings, setting, tombstone_retention};
+use crate::source::{Group, GroupOffset, Source};
+
+/// The partitions that are compared at a time.
+const READERS: usize = 3;
+
+/// The numbers of things that were found to be equal.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Verified {
+    pub topics: usize,
+    pub partitions: usize,
+    /// With the markers of transactions.
+    pub records: u64,
+    pub keys: u64,
+    /// The offsets of the source that are not copied yet, and so not compared.
+    pub lag_records: i64,
+    pub groups: usize,
+    pub acls: usize,
+    /// The things that were left out, with the reasons.
+    pub notes: Vec<String>,
+    pub difference: Option<String>,
+}
+
+#[derive(Debug, Default)]
+pub struct VerifyProgress {
+    pub partitions: AtomicU64,
+    pub partitions_done: AtomicU64,
+    pub read_bytes: AtomicU64,
+}
+
+/// The reason for which a verification ends early.
+enum End {
+    Different(String),
+    Failed(Failure),
+}
+
+impl<E: Into<Failure>> From<E> for End {
+    fn from(error: E) -> Self {
+        Self::Failed(error.into())
+    }
+}
+
+struct Verification<'a> {
+    admin: &'a Admin,
+    source: &'a Source,
+    scope: &'a Scope,
+    progress: &'a VerifyProgress,
+    result: Verified,
+    /// The partitions, each with whether its topic is compacted.
+    places: Vec<(Place, bool)>,
+    mirrors: BTreeMap<String, TopicId>,
+}
+
+pub async fn verify(
+    admin: &Admin,
+    source: &Source,
+    scope: &Scope,
+    progress: &VerifyProgress,
+) -> Result<Verified, Failure> {
+    let (result, places, mirrors) = Default::default();
+    let mut verification = Verification { admin, source, scope, progress, result, places, mirrors };
+    match verification.run().await {
+        Ok(()) => Ok(verification.result),
+        Err(End::Different(text)) => Ok(Verified { difference: Some(text), ..verification.result }),
+        Err(End::Failed(failure)) => Err(failure),
+    }
+}
+
+impl Verification<'_> {
+    async fn run(&mut self) -> Result<(), End> {
+        let inventory = Inventory::take(self.admin, self.source).await?;
+        for (name, action) in inventory.actions(self.scope) {
+            match action {
+                Action::Follow(_) => self.topic(&inventory, &name).await?,
+                Action::Promoted => self.result.notes.push(format!("topic {name} is promoted")),
+                Action::Create => {
+                    return Err(End::Different(format!("topic {name} has no mirror")));
+                }
+                Action::Leave(reason) => {
+                    return Err(End::Different(format!("topic {name}: {reason}")));
+                }
+            }
+        }
+        self.progress.partitions.store(self.places.len() as u64, Ordering::Relaxed);
+        let next = AtomicU64::new(0);
+        for part in try_join_all((0..READERS).map(|_| self.read(&next))).await? {
+            self.result.partitions += part.partitions;
+            self.result.records += part.records;
+            self.result.keys += part.keys;
+            self.result.lag_records += part.lag_records;
+        }
+        if !self.scope.skips_groups {
+            self.groups().await?;
+        }
+        self.acls().await
+    }
+
+    async fn topic(&mut self, inventory: &Inventory, name: &str) -> Result<(), End> {
+        let different = |text: &str| End::Different(format!("topic {name}: {text}"));
+        let theirs = inventory.sources.get(name);
+        let theirs = theirs.ok_or_else(|| different("the source no longer lists it"))?;
+        let ours = self.admin.describe_topic_metadata(name).await?;
+        if matches!(Role::of(&ours), Role::Mirror(origin) if origin.excludes(theirs)) {
+            return Err(different("the source's topic was deleted and created again"));
+        }
+        let (there, here) = (theirs.partitions.len(), ours.partitions.len());
+        if there != here {
+            return Err(different(&format!(
+                "the source has {there} partitions, and the mirror {here}"
+            )));
+        }
+        let settings = self.source.topic_settings(&[name.to_owned()]).await;
+        let settings = settings.and_then(|mut all| all.pop().transpose());
+        let settings = settings.map_err(|error| of_source(&error))?.unwrap_or_default();
+        let settings = Settings::of(name, &settings, &self.scope.settings);
+        if let Some((key, value)) = settings.changes(&ours).first() {
+            let here = setting(&ours, key).unwrap_or("not set");
+            return Err(different(&format!(
+                "{key} is {value} in the source, and {here} in the mirror"
+            )));
+        }
+        self.result.notes.extend(settings.warning(name));
+        let is_compacted = tombstone_retention(|key| setting(&ours, key)).is_some();
+        self.places.extend(theirs.partitions.iter().enumerate().map(|(index, leader)| {
+            let at = TopicPartition::new(ours.id, partition(index));
+            (
+                Place { name: name.to_owned(), at, source_id: theirs.id, leader: *leader },
+                is_compacted,
+            )
+        }));
+        self.mirrors.insert(name.to_owned(), ours.id);
+        self.result.topics += 1;
+        Ok(())
+    }
+
+    /// Compares one partition after the other, until none is left.
+    async fn read(&self, next: &AtomicU64) -> Result<Verified, End> {
+        let mut logs = Logs::new(self.admin, self.source, &self.progress.read_bytes);
+        let mut part = Verified::default();
+        let take = || self.places.get(usize::try_from(next.fetch_add(1, Ordering::Relaxed)).ok()?);
+        while let Some((mut place, is_compacted)) = take().cloned() {
+            let name = place.to_string();
+            let different = |text: String| End::Different(format!("{name}: {text}"));
+            let end = logs.end(Side::Mirror, &place).await?;
+            let source_end = logs.end(Side::Source, &place).await?;
+            if source_end < end {
+                return Err(different(format!(
+                    "the source ends at offset {source_end}, and the mirror at {end}"
+                )));
+            }
+            part.lag_records +=
+                source_end.since(end.max(logs.start(Side::Source, &place).await?)).max(0);
+            part.records += compare_records(&mut logs, &mut place, end, is_compacted)
+                .await?
+                .map_err(different)?;
+            if is_compacted {
+                part.keys += compare_keys(&mut logs, &mut place, end).await?.map_err(different)?;
+            }
+            part.partitions += 1;
+            self.progress.partitions_done.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(part)
+    }
+
+    /// The offsets of a group with members change all the time, so only other groups are compared.
+    async fn groups(&mut self) -> Result<(), End> {
+        let mut groups = self.source.groups().await.map_err(|error| of_source(&error))?;
+        groups.retain(|group| group.name != PROGRESS_GROUP);
+        let has_members = self.source.has_members(&groups).await;
+        let (offsets, mut running) = (self.source.group_offsets(&groups).await, 0);
+        for ((group, has_members), offsets) in groups.iter().zip(has_members).zip(offsets) {
+            let mut offsets = offsets.map_err(|error| of_source(&error))?.offsets;
+            offsets.retain(|it| self.mirrors.contains_key(&it.topic));
+            if offsets.is_empty() {
+                continue;
+            }
+            if has_members.map_err(|error| of_source(&error))? {
+                running += 1;
+            } else {
+                self.group(group, &offsets).await?;
+            }
+        }
+        if running > 0 {
+            let groups = values::count(running, "group");
+            self.result.notes.push(format!("not compared: {groups} with members in the source"));
+        }
+        Ok(())
+    }
+
+    async fn group(&mut self, group: &Group, theirs: &[GroupOffset]) -> Result<(), End> {
+        let name = &group.name;
+        let ours = match self.admin.describe_group(name).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => {
+                return Err(End::Different(format!("group {name} has no offsets in the target")));
+            }
+            ours => ours?,
+        };
+        if has_moved(&ours) {
+            self.result.notes.push(format!("not compared: group {name}, which has moved"));
+            return Ok(());
+        }
+        for GroupOffset { topic, partition, offset, .. } in theirs {
+            let partitions =
+                ours.offsets.iter().filter(|it| it.name == *topic).flat_map(|it| &it.partitions);
+            let found = partitions.into_iter().find(|it| it.partition == *partition);
+            // No copied offset exceeds the mirror's end.
+            if found.is_none_or(|it| {
+                it.committed != *offset && it.committed != it.high_watermark.min(*offset)
+            }) {
+                let here = found.map_or_else(|| "none".to_owned(), |it| it.committed.to_string());
+                return Err(End::Different(format!(
+                    "group {name}, topic {topic}, partition {partition}: the offset is {offset} in \
+                     the source, and {here} in the target"
+                )));
+            }
+        }
+        self.result.groups += 1;
+        Ok(())
+    }
+
+    async fn acls(&mut self) -> Result<(), End> {
+        let (scope, notes) =
+            (Scope { skips_quotas: true, ..self.scope.clone() }, &mut self.result.notes);
+        let theirs = Rules::of_source(self.source, &scope, notes).await?;
+        let ours = Rules::of_target(self.admin, &theirs, notes).await?.and_then(|it| it.acls);
+        let Some((theirs, ours)) = theirs.acls.zip(ours) else { return Ok(()) };
+        if let Some(acl) = theirs.difference(&ours).next() {
+            return Err(End::Different(format!("the target lacks the ACL: {acl}")));
+        }
+        self.result.acls = theirs.len();
+        Ok(())
+    }
+}
+
+/// Whether the group has members in the target, or has committed there.
+fn has_moved(group: &DescribedGroup) -> bool {
+    let mut offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
+    !group.members.is_empty()
+        || offsets.any(|it| it.committed != Offset::NONE && it.leader_epoch != LeaderEpoch::COPIED)
+}

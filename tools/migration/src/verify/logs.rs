@@ -1,0 +1,221 @@
+//! Reads one partition from either cluster, batch by batch.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use thalweg_client::{Admin, BatchPosition, LeaderEpoch, OffsetQuery, StoredBatches};
+use thalweg_operations::Failure;
+use thalweg_protocol::batch::{Batch, BatchReader};
+use thalweg_protocol::{BrokerId, Offset, TopicId, TopicPartition};
+use tokio::time::sleep;
+
+use crate::inventory::of_source;
+use crate::plan::Side;
+use crate::source::{Boundary, Fetch, FetchPosition, Fetcher, Leader, Source, SourceErrorKind};
+
+const READ_BYTES: u32 = 1024 * 1024;
+/// The reads in a row that may return nothing, and the pause after each of them.
+const ATTEMPTS_MAX: u32 = 40;
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// A partition in both clusters.
+#[derive(Clone, Debug)]
+pub(crate) struct Place {
+    pub(crate) name: String,
+    /// The mirror.
+    pub(crate) at: TopicPartition,
+    pub(crate) source_id: Option<TopicId>,
+    pub(crate) leader: Leader,
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "topic {}, partition {}", self.name, self.at.partition)
+    }
+}
+
+/// A position in the log of one side.
+#[derive(Debug)]
+pub(super) struct Cursor {
+    side: Side,
+    /// The log start rises above this only if a read finds its records deleted.
+    pub(super) start: Offset,
+    pub(super) end: Offset,
+    position: Offset,
+    batches: BatchReader,
+}
+
+impl Cursor {
+    pub(super) const fn new(side: Side, start: Offset, end: Offset) -> Self {
+        Self { side, start, end, position: start, batches: BatchReader::new(Bytes::new()) }
+    }
+}
+
+enum Loaded {
+    Batches(Bytes),
+    OutOfRange,
+    /// With the reason, for the case that all attempts fail.
+    Again(String),
+}
+
+pub(crate) struct Logs<'a> {
+    admin: &'a Admin,
+    source: &'a Source,
+    fetchers: BTreeMap<BrokerId, Fetcher>,
+    read_bytes: &'a AtomicU64,
+}
+
+impl<'a> Logs<'a> {
+    pub(crate) const fn new(
+        admin: &'a Admin,
+        source: &'a Source,
+        read_bytes: &'a AtomicU64,
+    ) -> Self {
+        Self { admin, source, fetchers: BTreeMap::new(), read_bytes }
+    }
+
+    pub(super) async fn start(&self, side: Side, place: &Place) -> Result<Offset, Failure> {
+        self.offset(side, place, Boundary::Start, OffsetQuery::Earliest).await
+    }
+
+    pub(super) async fn end(&self, side: Side, place: &Place) -> Result<Offset, Failure> {
+        self.offset(side, place, Boundary::End, OffsetQuery::Latest).await
+    }
+
+    /// The first offset that both sides have.
+    pub(super) async fn common_start(&self, place: &Place) -> Result<Offset, Failure> {
+        Ok(self.start(Side::Source, place).await?.max(self.start(Side::Mirror, place).await?))
+    }
+
+    async fn offset(
+        &self,
+        side: Side,
+        place: &Place,
+        theirs: Boundary,
+        ours: OffsetQuery,
+    ) -> Result<Offset, Failure> {
+        if side == Side::Mirror {
+            return Ok(self.admin.list_offset(&place.name, place.at.partition, ours).await?.offset);
+        }
+        let found =
+            self.source.offsets(&[(place.name.clone(), place.at.partition)], theirs).await.pop();
+        let found =
+            found.ok_or_else(|| Failure::failed(format!("{place}: the source names no offset")))?;
+        found.map_err(|error| of_source(&error))
+    }
+
+    /// The next batch with records below the cursor's end. Its checksum is verified.
+    pub(super) async fn next(
+        &mut self,
+        place: &mut Place,
+        cursor: &mut Cursor,
+    ) -> Result<Option<Batch>, Failure> {
+        let mut attempts = 0;
+        while cursor.position < cursor.end {
+            let (side, offset) = (cursor.side, cursor.position);
+            if let Some(batch) = cursor.batches.next() {
+                let batch = batch.and_then(|it| it.verify_checksum().map(|()| it));
+                let batch = batch.map_err(|error| unreadable(place, side, offset, &error))?;
+                if batch.header.next_offset() > offset {
+                    (cursor.position, attempts) = (batch.header.next_offset(), 0);
+                    if batch.header.record_count > 0 && batch.header.base_offset < cursor.end {
+                        return Ok(Some(batch));
+                    }
+                }
+                continue;
+            }
+            attempts += 1;
+            let cause = match self.load(side, place, offset).await? {
+                Loaded::Batches(batches) if attempts < ATTEMPTS_MAX => {
+                    self.read_bytes.fetch_add(batches.len() as u64, Ordering::Relaxed);
+                    cursor.batches = BatchReader::new(batches);
+                    continue;
+                }
+                Loaded::Batches(_) => "it returns no whole batch".to_owned(),
+                Loaded::Again(cause) => cause,
+                Loaded::OutOfRange => {
+                    cursor.start = cursor.start.max(self.start(side, place).await?);
+                    if cursor.start > offset {
+                        (cursor.position, attempts) = (cursor.start, 0);
+                        continue;
+                    }
+                    "its log has become shorter".to_owned()
+                }
+            };
+            if attempts >= ATTEMPTS_MAX {
+                return Err(unreadable(place, side, offset, &cause));
+            }
+            sleep(PAUSE).await;
+        }
+        Ok(None)
+    }
+
+    async fn load(
+        &mut self,
+        side: Side,
+        place: &mut Place,
+        offset: Offset,
+    ) -> Result<Loaded, Failure> {
+        if side == Side::Source {
+            return self.fetch(place, offset).await;
+        }
+        let TopicPartition { topic, partition } = place.at;
+        let from = BatchPosition { topic, partition, offset, last_epoch: LeaderEpoch::UNCHECKED };
+        match self.admin.read_batches(&place.name, from, READ_BYTES).await? {
+            StoredBatches::Read(batches) => Ok(Loaded::Batches(batches)),
+            StoredBatches::Gone => Ok(Loaded::OutOfRange),
+            StoredBatches::Damaged { .. } => Err(unreadable(place, side, offset, &"it is damaged")),
+        }
+    }
+
+    async fn fetch(&mut self, place: &mut Place, offset: Offset) -> Result<Loaded, Failure> {
+        let mut cause = "the partition has no leader".to_owned();
+        if let Some(leader) = place.leader.broker {
+            let position = FetchPosition {
+                topic: place.name.clone(),
+                topic_id: place.source_id,
+                partition: place.at.partition,
+                leader_epoch: place.leader.epoch,
+                offset,
+            };
+            let (partitions, bytes_max) = (vec![position], READ_BYTES as usize);
+            let request =
+                Fetch { partitions, wait: PAUSE, bytes_max, partition_bytes_max: bytes_max };
+            let fetcher =
+                self.fetchers.entry(leader).or_insert_with(|| self.source.fetcher(leader));
+            match fetcher.fetch(&request).await.and_then(|mut all| all.pop().transpose()) {
+                Ok(fetched) => {
+                    return Ok(Loaded::Batches(fetched.map(|it| it.batches).unwrap_or_default()));
+                }
+                Err(error) if error.kind == SourceErrorKind::OutOfRange => {
+                    return Ok(Loaded::OutOfRange);
+                }
+                Err(error)
+                    if error.is_retriable() || error.kind == SourceErrorKind::UnknownTopic =>
+                {
+                    cause = error.to_string();
+                }
+                Err(error) => return Err(unreadable(place, Side::Source, offset, &error)),
+            }
+        }
+        let topics = self.source.topics_named(std::slice::from_ref(&place.name)).await;
+        let topic = topics.into_iter().flatten().flatten().next();
+        let index = usize::try_from(place.at.partition.get()).unwrap_or(usize::MAX);
+        place.leader =
+            topic.and_then(|it| it.partitions.get(index).copied()).unwrap_or(place.leader);
+        Ok(Loaded::Again(cause))
+    }
+}
+
+pub(super) fn unreadable(
+    place: &Place,
+    side: Side,
+    offset: Offset,
+    cause: &dyn fmt::Display,
+) -> Failure {
+    let side = if side == Side::Source { "source" } else { "mirror" };
+    Failure::failed(format!("{place}: cannot read offset {offset} of the {side}: {cause}"))
+}

@@ -1,0 +1,10 @@
+//! Compares the mirrors with their source. Only reads, in both clusters.
+
+mod all;
+mod keys;
+mod logs;
+mod records;
+
+pub use all::{Verified, VerifyProgress, verify};
+pub(crate) use keys::compare_keys;
+pub(crate) use logs::{Logs, Place};

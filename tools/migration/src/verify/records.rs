@@ -1,0 +1,82 @@
+//! Compares the records of each offset that both sides still have.
+
+use std::collections::VecDeque;
+
+use thalweg_operations::Failure;
+use thalweg_protocol::Offset;
+use thalweg_protocol::batch::{Batch, BatchHeader};
+
+use super::logs::{Cursor, Logs, Place};
+use crate::plan::{Side, digests};
+
+/// The records of one side that are not compared yet.
+struct Pending {
+    cursor: Cursor,
+    records: VecDeque<(Offset, u64)>,
+}
+
+impl Pending {
+    fn add(&mut self, batch: Option<&Batch>) {
+        let range = self.cursor.start..self.cursor.end;
+        self.records.extend(batch.into_iter().flat_map(digests).filter(|it| range.contains(&it.0)));
+    }
+
+    /// The next record, if the log has one.
+    async fn peek(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+    ) -> Result<Option<(Offset, u64)>, Failure> {
+        while self.records.is_empty()
+            && let Some(batch) = logs.next(place, &mut self.cursor).await?
+        {
+            self.add(Some(&batch));
+        }
+        Ok(self.records.front().copied())
+    }
+}
+
+/// Returns the number of equal records and markers below `end`, or the first difference. The
+/// mirror may lack records only if the topic is compacted.
+pub(super) async fn compare_records(
+    logs: &mut Logs<'_>,
+    place: &mut Place,
+    end: Offset,
+    is_compacted: bool,
+) -> Result<Result<u64, String>, Failure> {
+    let start = logs.common_start(place).await?;
+    let pending =
+        |side| Pending { cursor: Cursor::new(side, start, end), records: VecDeque::new() };
+    let (mut theirs, mut ours, mut equal) = (pending(Side::Source), pending(Side::Mirror), 0);
+    loop {
+        if theirs.records.is_empty() && ours.records.is_empty() {
+            let one = logs.next(place, &mut theirs.cursor).await?;
+            let other = logs.next(place, &mut ours.cursor).await?;
+            // Nearly all batches are unchanged, and need no decoding.
+            let identity = |it: &BatchHeader| (it.base_offset, it.length, it.crc);
+            if let Some((one, other)) = one.as_ref().zip(other.as_ref())
+                && identity(&one.header) == identity(&other.header)
+                && one.header.base_offset >= start
+            {
+                equal += u64::from(one.header.record_count.unsigned_abs());
+                continue;
+            }
+            theirs.add(one.as_ref());
+            ours.add(other.as_ref());
+        }
+        let Some((offset, digest)) = theirs.peek(logs, place).await? else { return Ok(Ok(equal)) };
+        match ours.peek(logs, place).await? {
+            Some((our_offset, _)) if our_offset < offset => drop(ours.records.pop_front()),
+            Some((our_offset, our_digest)) if our_offset == offset => {
+                if our_digest != digest {
+                    return Ok(Err(format!("the records at offset {offset} differ")));
+                }
+                equal += 1;
+                theirs.records.pop_front();
+                ours.records.pop_front();
+            }
+            _ if is_compacted || offset < ours.cursor.start => drop(theirs.records.pop_front()),
+            _ => return Ok(Err(format!("the mirror lacks the record at offset {offset}"))),
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! The commands of `thalweg migrate`.
+
+use clap::{Args, Subcommand};
+use thalweg_operations::failure::Failure;
+
+use super::copy::CopyArgs;
+use super::promote::PromoteArgs;
+use super::status::StatusArgs;
+use super::verify::VerifyArgs;
+use crate::console::Console;
+use crate::runtime::runtime;
+
+/// Options of `thalweg migrate`.
+#[derive(Debug, Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    after_help = "Without a command, it follows the source until it is stopped. Nothing is written \
+    to the source, and no file is kept: any number of copiers may run, and each may be killed.\n\
+    --broker and the options for logins are those of the target."
+)]
+pub(crate) struct MigrateArgs {
+    #[command(subcommand)]
+    command: Option<MigrateCommand>,
+    #[command(flatten)]
+    copy: CopyArgs,
+}
+
+#[derive(Debug, Subcommand)]
+enum MigrateCommand {
+    /// Show the state and the lag of the mirrors; asks only the target
+    Status(StatusArgs),
+    /// Compare the mirrors with the source; the exit code is 1 if they differ
+    Verify(VerifyArgs),
+    /// Make mirrors writable, once they have all records of the source; --force fails over at once
+    Promote(PromoteArgs),
+}
+
+impl MigrateArgs {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        runtime()?.block_on(async {
+            match self.command {
+                None => Box::pin(self.copy.run(console)).await,
+                Some(MigrateCommand::Status(args)) => Box::pin(args.run(console)).await,
+                Some(MigrateCommand::Verify(args)) => Box::pin(args.run(console)).await,
+                Some(MigrateCommand::Promote(args)) => Box::pin(args.run(console)).await,
+            }
+        })
+    }
+}

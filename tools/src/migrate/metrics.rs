@@ -1,0 +1,35 @@
+//! The HTTP port of a copier, for Prometheus and for health checks.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::Router;
+use axum::http::header::CONTENT_TYPE;
+use axum::routing::get;
+use thalweg_broker::config::Address;
+use thalweg_broker::metrics;
+use thalweg_migration::Copier;
+use thalweg_operations::failure::Failure;
+use tokio::net::TcpListener;
+
+use crate::stderr::note;
+
+/// The copier, once it has started.
+pub(super) type Observed = Arc<OnceLock<Copier>>;
+
+/// Serves in the background. Health checks pass while the first mirrors are still being created.
+pub(super) async fn serve(address: &Address, copier: Observed) -> Result<(), Failure> {
+    let bound = TcpListener::bind((address.host.as_str(), address.port)).await;
+    let (listener, bound) = bound.and_then(|it| it.local_addr().map(|at| (it, at))).map_err(|error| {
+        Failure::failed(format!(
+            "cannot listen on {address}: {error}\n  hint: --metrics HOST:PORT names another address"
+        ))
+    })?;
+    note(&format!("serving metrics at http://{bound}/metrics"));
+    let text = move || {
+        let text = copier.get().map(Copier::metrics).unwrap_or_default();
+        std::future::ready(([(CONTENT_TYPE, metrics::CONTENT_TYPE)], text))
+    };
+    let router = Router::new().route("/metrics", get(text)).route("/healthz", get("ok\n"));
+    tokio::spawn(axum::serve(listener, router).into_future());
+    Ok(())
+}

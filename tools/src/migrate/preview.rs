@@ -1,0 +1,46 @@
+//! The output of `thalweg migrate --dry-run`.
+
+use thalweg_migration::Preview;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
+
+use crate::console::Console;
+use crate::table::Table;
+
+pub(super) fn print(preview: &Preview, console: &mut Console) -> Result<(), Failure> {
+    if console.is_json() {
+        return console.json(preview);
+    }
+    let mut table =
+        Table::new(&["topic", "#partitions", "#records", "#?size", "action", "~settings"]);
+    for it in &preview.topics {
+        let settings: Vec<_> =
+            it.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        table.row([
+            it.topic.clone(),
+            values::grouped(it.partitions),
+            values::grouped(it.records),
+            it.bytes.map_or_else(|| "-".to_owned(), values::size),
+            it.action.to_owned(),
+            settings.join(" "),
+        ]);
+    }
+    console.table(&table)?;
+    for it in &preview.topics {
+        if let Some(reason) = &it.reason {
+            console.line(&format!("topic {} is left alone: {reason}", it.topic))?;
+        }
+    }
+    console.line(&format!(
+        "also: the offsets of {}, {} and {}",
+        values::count(preview.groups.len(), "group"),
+        values::count(preview.acls, "ACL"),
+        values::count(preview.quotas, "quota")
+    ))?;
+    console.flush()?;
+    for warning in &preview.warnings {
+        console.note(&format!("warning: {warning}"));
+    }
+    console.note("nothing was changed; without --dry-run, the copying begins");
+    Ok(())
+}

@@ -1,0 +1,133 @@
+//! `thalweg migrate promote`: the cut-over, or a failover.
+
+use std::time::Duration;
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use thalweg_migration::{Notes, Promoted, choose_mirrors, fail_over, promote};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::migration::MirrorStatus;
+use thalweg_operations::values::{self, count};
+
+use super::options::SourceArgs;
+use super::status;
+use crate::confirm::ask;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::{complete, stderr};
+
+/// The most topics that a message names.
+const NAMED_MAX: usize = 5;
+
+/// Options of `thalweg migrate promote`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Move the consumers of the topics first, and stop their producers. The command \
+    then copies the last records and offsets, and promotes only if nothing would be lost.\n\
+    A promotion cannot be undone."
+)]
+pub(super) struct PromoteArgs {
+    /// The mirrors to promote
+    #[arg(value_name = "TOPIC", required_unless_present = "all", add = ArgValueCandidates::new(complete::topics))]
+    topics: Vec<String>,
+    /// Promote all mirrors
+    #[arg(long, conflicts_with = "topics")]
+    all: bool,
+    /// Fail over: promote at once, without asking the source, and lose the records that are not copied
+    #[arg(long)]
+    force: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+    /// How long to wait until nothing would be lost
+    #[arg(long, value_name = "TIME", default_value = "2min", value_parser = values::duration_with_unit)]
+    wait: Duration,
+    /// Promote although this group still has members in the source; repeat the option for several
+    #[arg(long = "exclude-group", value_name = "NAME")]
+    excluded_groups: Vec<String>,
+    #[command(flatten)]
+    connect: Connect,
+    #[command(flatten)]
+    source: SourceArgs,
+}
+
+impl PromoteArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let mut source = None;
+        if !self.force {
+            let instead = "; if it is lost, fail over with --force";
+            source = Some(self.source.connect(self.connect.timeout, instead).await?);
+        }
+        let (admin, notes) = (self.connect.client()?.admin(), Notes::new(stderr::note));
+        let mirrors = choose_mirrors(&admin, source.as_ref(), &self.topics, &notes).await?;
+        if mirrors.is_empty() {
+            console.note("no mirror is left to promote");
+            return print(&Promoted { forced: self.force, ..Promoted::default() }, console);
+        }
+        if !self.yes {
+            ask(console, &question(&mirrors, self.force))?;
+        }
+        let promoted = if let Some(source) = &source {
+            let patience = (self.wait, &self.excluded_groups[..]);
+            Box::pin(promote(&admin, source, &mirrors, patience, &notes)).await?
+        } else {
+            let mut promoted = fail_over(&admin, &mirrors).await?;
+            promoted.warnings.insert(0, loss(&mirrors));
+            promoted
+        };
+        print(&promoted, console)?;
+        promoted.loss.map_or(Ok(()), |loss| Err(Failure::failed(loss)))
+    }
+}
+
+fn names(topics: &[String]) -> String {
+    match topics.split_at_checked(NAMED_MAX) {
+        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => topics.join(", "),
+    }
+}
+
+fn question(mirrors: &[MirrorStatus], is_forced: bool) -> String {
+    let topics = names(&mirrors.iter().map(|it| it.topic.clone()).collect::<Vec<_>>());
+    let loss = if is_forced { format!("warning: {}\n", loss(mirrors)) } else { String::new() };
+    format!("{loss}The copying of {topics} ends for good, and producers can write here. Promote?")
+}
+
+/// The records that a failover leaves behind, as far as the target knows.
+fn loss(mirrors: &[MirrorStatus]) -> String {
+    let lag: i64 = mirrors.iter().filter_map(|it| it.lag_records).sum();
+    let age_ms = mirrors.iter().map(|it| it.report_age_ms).collect::<Option<Vec<_>>>();
+    let known = age_ms.and_then(|ages| ages.into_iter().max()).map_or_else(
+        || "no copier has reported about some of the topics".to_owned(),
+        |ms| {
+            format!(
+                "{} ago, the mirrors were {} behind",
+                status::time(Some(ms)),
+                count(lag, "record")
+            )
+        },
+    );
+    format!(
+        "a failover loses the records that are not copied, and aborts open transactions; {known}"
+    )
+}
+
+fn print(promoted: &Promoted, console: &mut Console) -> Result<(), Failure> {
+    if console.is_json() {
+        return console.json(promoted);
+    }
+    for warning in &promoted.warnings {
+        console.note(&format!("warning: {warning}"));
+    }
+    if !promoted.promoted.is_empty() {
+        console
+            .line(&format!("promoted {}; producers can start here", names(&promoted.promoted)))?;
+    }
+    if !promoted.groups.is_empty() {
+        console.heading(&format!(
+            "groups with the source's last offsets: {}",
+            names(&promoted.groups)
+        ))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,63 @@
+//! `thalweg migrate status`: the state of the mirrors, as copiers have reported it.
+
+use std::time::Duration;
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::migration::{self, MigrationStatus};
+use thalweg_operations::values;
+
+use crate::complete;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::table::Table;
+
+/// Options of `thalweg migrate status`.
+#[derive(Debug, Args)]
+pub(super) struct StatusArgs {
+    /// The mirrors to show (default: all)
+    #[arg(value_name = "TOPIC", add = ArgValueCandidates::new(complete::topics))]
+    topics: Vec<String>,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl StatusArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        print(&migration::status(&self.connect.client()?.admin(), &self.topics).await?, console)
+    }
+}
+
+pub(super) fn print(status: &MigrationStatus, console: &mut Console) -> Result<(), Failure> {
+    if console.is_json() {
+        return console.json(status);
+    }
+    if status.topics.is_empty() {
+        return Ok(console
+            .line("no topic is a mirror; `thalweg migrate --from HOST:PORT` creates mirrors")?);
+    }
+    let mut table = Table::new(&["topic", "state", "#lag", "#delay", "#?remaining", "#?reported"]);
+    for it in &status.topics {
+        table.row([
+            it.topic.clone(),
+            it.state.name().to_owned(),
+            it.lag_records.map_or_else(|| "-".to_owned(), values::grouped),
+            time(it.lag_ms),
+            time(it.remaining_ms),
+            it.report_age_ms
+                .map_or_else(|| "never".to_owned(), |ms| format!("{} ago", time(Some(ms)))),
+        ]);
+    }
+    console.table(&table)?;
+    for it in &status.topics {
+        for remark in it.remarks() {
+            console.heading(&format!("{}: {remark}", it.topic))?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn time(ms: Option<i64>) -> String {
+    ms.map_or_else(|| "-".to_owned(), |ms| values::age(Duration::from_millis(ms.unsigned_abs())))
+}

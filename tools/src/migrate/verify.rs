@@ -1,0 +1,91 @@
+//! `thalweg migrate verify`: compares the mirrors with their source.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use clap::Args;
+use thalweg_migration::{Verified, VerifyProgress, verify};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::{self, count};
+use tokio::time::sleep;
+
+use super::options::{ScopeArgs, SourceArgs};
+use super::progress::{REDRAW, StatusLine};
+use crate::connect::Connect;
+use crate::console::Console;
+
+/// The interval of the progress in a log.
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Options of `thalweg migrate verify`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "It reads both clusters, and may run beside a copier. Give it the copier's \
+    --topic, --exclude, --config and --skip."
+)]
+pub(super) struct VerifyArgs {
+    #[command(flatten)]
+    scope: ScopeArgs,
+    #[command(flatten)]
+    connect: Connect,
+    #[command(flatten)]
+    source: SourceArgs,
+}
+
+impl VerifyArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let source = self.source.connect(self.connect.timeout, "").await?;
+        let (admin, scope) = (self.connect.client()?.admin(), self.scope.into_scope());
+        let progress = VerifyProgress::default();
+        let verified = tokio::select! {
+            verified = verify(&admin, &source, &scope, &progress) => verified?,
+            never = show(&progress, console) => match never {},
+        };
+        if console.is_json() {
+            console.json(&verified)?;
+        } else if verified.difference.is_none() {
+            print(&verified, console)?;
+        }
+        verified
+            .difference
+            .map_or(Ok(()), |it| Err(Failure::failed(format!("the clusters differ: {it}"))))
+    }
+}
+
+async fn show(progress: &VerifyProgress, console: &Console) -> std::convert::Infallible {
+    let (line, mut logged) = (StatusLine::new(console), Started::now());
+    let get = |figure: &AtomicU64| figure.load(Ordering::Relaxed);
+    loop {
+        sleep(REDRAW).await;
+        let (done, all) =
+            (get(&progress.partitions_done), count(get(&progress.partitions), "partition"));
+        let text =
+            format!("compared {done} of {all}; read {}", values::size(get(&progress.read_bytes)));
+        if !console.errors_are_terminal() && logged.elapsed() >= LOG_INTERVAL {
+            logged = Started::now();
+            console.note(&text);
+        }
+        line.show(text);
+    }
+}
+
+fn print(verified: &Verified, console: &mut Console) -> Result<(), Failure> {
+    console.line(&format!(
+        "equal: {} with {}, {} and {}; {}; {}",
+        count(verified.topics, "topic"),
+        count(verified.partitions, "partition"),
+        count(verified.records, "record"),
+        count(verified.keys, "compacted key"),
+        count(verified.groups, "group"),
+        count(verified.acls, "ACL")
+    ))?;
+    if verified.lag_records > 0 {
+        console
+            .line(&format!("note: not copied yet: {}", count(verified.lag_records, "record")))?;
+    }
+    for note in &verified.notes {
+        console.heading(&format!("note: {note}"))?;
+    }
+    Ok(())
+}
