@@ -18,6 +18,7 @@ mod command_line;
 mod examples;
 mod find;
 mod groups;
+mod migrate;
 mod queues;
 mod remote;
 mod schemas;

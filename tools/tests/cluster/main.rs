@@ -32,11 +32,12 @@
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `tiering`: Tiered topics keep their history through elections, moves, a recovery and a full disk, and leave no needless
 //!   object in the store.
+//! - `standby`: Three brokers follow a source while brokers and copiers are killed, and take over after a failover.
 //! - `upgrade`: Brokers of this and of the earlier release run in one cluster, and can be downgraded until the metadata version
 //!   is raised. A cluster goes from open to enforced without a failed send.
 //! - `failover`: Writes continue after each of these faults; prints how soon.
 //!
-//! `N` is the number of faults in `chaos`, `leaders`, `registry` and `failover`, and `MINUTES` the length of `chaos`. `SEED` determines
+//! `N` is the number of faults in `chaos`, `leaders`, `registry`, `standby` and `failover`, and `MINUTES` the length of `chaos`. `SEED` determines
 //! which brokers fail. `SECONDS` is the time for which `commands` writes 5,000 lines per second.
 #![allow(
     clippy::unwrap_used,
@@ -74,6 +75,7 @@ mod readers;
 mod registry;
 mod removal;
 mod sick;
+mod standby;
 mod stored;
 mod tiering;
 mod upgrade;

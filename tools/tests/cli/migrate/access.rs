@@ -1,0 +1,98 @@
+//! A source with TLS and logins, and its ACLs and quotas.
+
+use thalweg_harness::until_blocking;
+
+use super::Copier;
+use crate::access::{ADMIN_PASSWORD, Secured};
+
+const FROM: &str = "--from-config source.properties --timeout 1m";
+
+/// Writes the file with which the target's commands log in at the source.
+fn log_in(source: &Secured, target: &Secured, user: &str, password: &str) {
+    let (address, authority) = (&source.broker.address, source.path("ca.pem"));
+    let lines = [
+        format!("bootstrap.servers={address}\nsecurity.protocol=SASL_SSL"),
+        format!("ssl.ca.location={}\nsasl.mechanism=SCRAM-SHA-512", authority.display()),
+        format!("sasl.username={user}\nsasl.password={password}\n"),
+    ];
+    target.write("source.properties", lines.join("\n"));
+}
+
+fn start() -> (Secured, Secured) {
+    let (source, target) = (Secured::start(), Secured::start());
+    source.run("topic create orders -p 1").good();
+    source.run("produce orders").good();
+    log_in(&source, &target, "admin", ADMIN_PASSWORD);
+    (source, target)
+}
+
+#[test]
+#[ignore = "slow: runs two secured brokers"]
+fn wrong_logins_and_missing_rights_are_named() {
+    let (source, target) = start();
+    log_in(&source, &target, "admin", "a-wrong-canary");
+    let ran = target.run(&format!("migrate --once {FROM}")).failed(1, &["password"]);
+    assert!(!ran.stderr.contains("canary"), "{ran:?}");
+
+    target.write(
+        "keys.jks",
+        include_bytes!("../../../../protocol/tls/tests/keys/files/keytool-rsa.jks"),
+    );
+    target.write("jks.properties", "security.protocol=SSL\nssl.keystore.location=keys.jks\n");
+    let line = format!("migrate --from {} --from-config jks.properties", source.broker.address);
+    target.run(&line).failed(2, &["JKS", "keytool"]);
+
+    source.run("topic create secret -p 1").good();
+    source.add("copier", "");
+    source.run("acl add copier describe describe-configs --topic *").good();
+    source.run("acl add copier read --topic orders").good();
+    let password = std::fs::read_to_string(source.path("copier.password")).unwrap();
+    log_in(&source, &target, "copier", password.trim());
+    let ran = target.run(&format!("migrate --once {FROM}"));
+    let ran = ran.failed(1, &["topic secret is not copied", "ACLs are left out"]);
+    assert!(ran.stdout.contains("refused") && ran.stdout.contains("Read"), "{ran:?}");
+    assert_eq!(target.run("consume orders").good().stdout, "hello\n");
+}
+
+#[test]
+#[ignore = "slow: runs two secured brokers"]
+fn denial_during_the_cut_over_stays_in_the_source() {
+    let (source, target) = start();
+    source.add("shop", "--write orders");
+    source.run("quota set shop --produce 1MiB").good();
+    let ran = target.run(&format!("migrate --once {FROM}")).good();
+    assert!(ran.stderr.contains("these users have none here: shop"), "{ran:?}");
+    assert_eq!(target.run("quota list").good().stdout, source.run("quota list").good().stdout);
+    target.run(&format!("migrate verify {FROM}")).good();
+
+    source.run("acl add shop write --topic orders --deny").good();
+    target.run(&format!("migrate --once {FROM}")).good();
+    target.run(&format!("migrate verify {FROM}")).failed(1, &["lacks the ACL", "deny"]);
+    target.run("migrate promote --all --force --yes").good();
+    target.run(&format!("migrate --once {FROM}")).good();
+    target.run(&format!("migrate --once --follow-access {FROM}")).good();
+    source.run("topic delete orders --yes").good();
+    target.run(&format!("migrate --once {FROM}")).good();
+    target.add("shop", "");
+    target.run_as("shop", "produce orders").good();
+}
+
+#[test]
+#[ignore = "slow: waits for rounds"]
+fn standby_follows_changes_of_acls() {
+    let (source, target) = start();
+    source.run("acl add old read --topic orders").good();
+    target.run("acl add local read --topic orders").good();
+    let mut follow = target.command(&format!("migrate --follow-access {FROM}"));
+    let copier = Copier::start(&mut follow, &target.path(""));
+    copier.await_note("following 1 topic");
+    assert!(target.run("acl list").good().stdout.contains("old"));
+    source.run("acl add new read --topic orders").good();
+    source.run("acl remove old read --topic orders").good();
+    until_blocking("the ACLs follow", || {
+        let acls = target.run("acl list").good().stdout;
+        (acls.contains("new") && acls.contains("local") && !acls.contains("old"))
+            .then_some(())
+            .ok_or(acls)
+    });
+}

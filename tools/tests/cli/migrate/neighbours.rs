@@ -1,0 +1,82 @@
+//! Mirrors where other features meet them: the schema registry, and tiered storage with a queue.
+
+use serde_json::json;
+use thalweg_harness::{Broker, Ran};
+
+use super::{Pair, json, produce, records, run, setting};
+
+fn add_schema(broker: &Broker, subject: &str, schema: &str) -> Ran {
+    let words = ["schema", "add", subject, "-", "--format", "avro", "--output", "json"];
+    broker.run_with(&words, schema.as_bytes())
+}
+
+#[test]
+#[ignore = "slow: a promotion watches the source for 3 s"]
+fn schemas_keep_their_ids_and_are_promoted_last() {
+    let pair = Pair::start();
+    let (source, target) = (&pair.source, &pair.target);
+    add_schema(source, "other-value", "\"int\"").good();
+    add_schema(source, "orders-value", "\"string\"").good();
+    run(source, "topic create orders -p 1").good();
+    produce(source, "orders --value-schema orders-value", "\"tea\"\n").good();
+    pair.migrate("--once --topic orders").good();
+    assert_eq!(json(target, "schema show orders-value"), json(source, "schema show orders-value"));
+    assert_eq!(records(target, "orders"), records(source, "orders"));
+    assert_eq!(add_schema(target, "orders-value", "\"string\"").good().json()["id"], 2);
+    add_schema(target, "new-value", "\"long\"").failed(1, &["mirror"]);
+
+    pair.migrate("promote _schemas --yes").failed(1, &["promoted last", "--all"]);
+    let promoted = pair.migrate("promote --all --yes --output json").good().json();
+    assert_eq!(promoted["promoted"], json!(["orders", "_schemas"]));
+    assert!(add_schema(target, "new-value", "\"long\"").good().json()["id"].as_i64() > Some(2));
+}
+
+#[test]
+fn two_registries_are_refused() {
+    let pair = Pair::start();
+    add_schema(&pair.source, "orders-value", "\"string\"").good();
+    add_schema(&pair.target, "users-value", "\"int\"").good();
+    run(&pair.source, "topic create orders -p 1").good();
+    pair.migrate("--once --topic orders").failed(1, &["other schemas", "--exclude _schemas"]);
+    pair.migrate("--once --exclude _schemas").good();
+}
+
+const TIERED: &str =
+    "--config remote.storage.enable=true --config local.retention.bytes=1000 --unsaved-bytes-min 0";
+
+/// A target whose uploads wait this long, and a source with 5,000 records of 200 bytes.
+fn tiered(store: &tempfile::TempDir, delay: &str) -> Pair {
+    let url = format!("tiering.url=file://{}", store.path().display());
+    let delay = format!("tiering.upload_delay_ms={delay}");
+    let pair = Pair::start_set(&[&url, &delay, "tiering.interval_ms=50ms"]);
+    run(&pair.source, "topic create history -p 1").good();
+    let lines = format!("{}\n", "x".repeat(200)).repeat(5_000);
+    produce(&pair.source, "history --compression none --batch-bytes 16KiB", &lines).good();
+    pair
+}
+
+#[test]
+#[ignore = "slow: waits for rounds"]
+fn tiered_mirror_pauses_while_its_uploads_wait() {
+    let store = tempfile::tempdir().unwrap();
+    let pair = tiered(&store, "1h");
+    let _copier = pair.follow(TIERED);
+    pair.await_state("history", "paused");
+    assert!((1..5_000).contains(&pair.target.records("history")));
+    run(&pair.target, "topic alter history -c local.retention.bytes=1GiB --yes").good();
+    pair.await_records("history");
+    assert_eq!(setting(&pair.target, "history", "local.retention.bytes"), "1073741824");
+}
+
+#[test]
+#[ignore = "slow: waits for uploads"]
+fn tiered_mirror_passes_through_a_small_disk() {
+    let store = tempfile::tempdir().unwrap();
+    let pair = tiered(&store, "0");
+    run(&pair.source, "queue create jobs --topic history --no-dead-letters").good();
+    pair.migrate(&format!("--once {TIERED}")).good();
+    let partition = json(&pair.target, "topic describe history")["partitions"][0].take();
+    assert!(partition["saved_end"].as_i64() > Some(0), "{partition}");
+    assert_eq!(pair.migrate("verify --output json").good().json()["records"], 5_000);
+    assert_eq!(json(&pair.target, "group describe jobs")["lag_records"], 5_000);
+}
