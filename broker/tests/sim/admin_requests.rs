@@ -34,11 +34,14 @@ impl World {
     }
 
     pub fn delete_records(&mut self, index: usize) -> bool {
+        if self.delete_at_source() {
+            return true;
+        }
         let process = self.machines[index].process.as_ref();
         let replicas = process.and_then(|process| process.replicas.as_ref()).unwrap();
         let mut deleted = false;
         for partition in replicas.table.online() {
-            if self.is_kept_for_queue(partition.at()) {
+            if self.is_kept_for_queue(partition.at()) || self.is_kept_for_mirror(partition.at()) {
                 continue;
             }
             let end = self.deletable_end(partition.at()).unwrap_or(partition.high_watermark());

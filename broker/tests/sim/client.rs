@@ -9,6 +9,7 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use crate::consumer::Consumer;
 use crate::machine::node_of;
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing};
+use crate::mirrors::Tasks;
 use crate::producer::Producer;
 use crate::queues::Worker;
 use crate::transactions::{CommittedReader, Copier};
@@ -55,6 +56,11 @@ impl Leaders {
         self.known.get(&at).map(|(leader, _)| *leader)
     }
 
+    /// Ends the lookups that [`Self::find`] has begun.
+    pub fn stop_looking(&mut self) {
+        self.wanted = None;
+    }
+
     pub fn forget(&mut self, at: TopicPartition) {
         self.known.remove(&at);
     }
@@ -96,6 +102,8 @@ pub enum Role {
     Copier(Box<Copier>),
     CommittedReader(CommittedReader),
     Worker(Box<Worker>),
+    /// A copier of a mirror, or a client that has moved with it.
+    Tasks(Tasks),
     /// Keeps the responses to the requests that a script sends.
     Scripted(Vec<(u64, ClientResponse)>),
 }
@@ -119,6 +127,7 @@ impl Client {
             Role::Copier(copier) => copier.run(now, &mut self.leaders, rng),
             Role::CommittedReader(reader) => reader.run(now, &mut self.leaders, rng),
             Role::Worker(worker) => worker.run(now, &mut self.leaders, rng),
+            Role::Tasks(tasks) => tasks.run(now, &mut self.leaders),
             Role::Scripted(_) => Vec::new(),
         };
         requests.extend(self.leaders.run(now, brokers, rng));
@@ -138,6 +147,7 @@ impl Client {
                     Role::Copier(it) => it.served(number, &served, now, leaders, rng),
                     Role::CommittedReader(it) => it.served(number, &served, leaders),
                     Role::Worker(it) => it.served(number, &served, now, leaders, rng),
+                    Role::Tasks(it) => it.served(number, &served),
                     Role::Scripted(responses) => return responses.push((number, served)),
                 };
                 if !is_handled {
@@ -154,6 +164,7 @@ impl Client {
                         Role::Copier(copier) => copier.disconnected(),
                         Role::CommittedReader(reader) => reader.disconnected(),
                         Role::Worker(worker) => worker.disconnected(),
+                        Role::Tasks(tasks) => tasks.disconnected(),
                         Role::Scripted(_) => {}
                     }
                 }

@@ -47,6 +47,8 @@ pub struct ExpectedLog {
     pub deleted: usize,
     /// The topic acknowledges unsynced records, or has committed nothing since it became `synced`.
     pub may_lose: bool,
+    /// The topic is or was a mirror, so some offsets may have no record.
+    pub may_have_gaps: bool,
     /// The committed end when the topic was last seen as `replicated`.
     unsynced_end: usize,
     /// Records below this offset were committed by a `synced` topic, so no election may lose them.
@@ -59,6 +61,10 @@ impl ExpectedLog {
         for record in records.iter().skip(self.committed.len()) {
             let offset = self.committed.len();
             let Some(record) = record else {
+                if self.may_have_gaps {
+                    self.committed.push(Record::gap(offset));
+                    continue;
+                }
                 // After an unclean election the replica may have deleted records that no check had read.
                 if self.losses.is_empty() {
                     return Err(format!(

@@ -116,6 +116,12 @@ impl Fault {
     }
 }
 
+/// The most faults in a short plan, unless it has more kinds of them.
+const SHORT_FAULTS_MAX: usize = 8;
+
+/// The longest time from the beginning of a short plan to its last fault.
+const SHORT_SPAN_MAX: Duration = Duration::from_secs(6);
+
 /// The faults of one seed that have not happened yet, the next one last.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
@@ -158,6 +164,22 @@ impl Plan {
         let mut faults: Vec<_> = order.into_iter().map(schedule).collect();
         faults.reverse();
         Self { faults }
+    }
+
+    /// Keeps few faults, but every kind of them, and moves them closer to `begin`.
+    pub fn shorten(&mut self, begin: Duration) {
+        let mut unseen: BTreeSet<Fault> = self.left().into_iter().collect();
+        let mut repetitions = SHORT_FAULTS_MAX.saturating_sub(unseen.len());
+        self.faults.retain(|(_, fault)| {
+            let is_new = unseen.remove(fault);
+            let is_repeated = !is_new && repetitions > 0;
+            repetitions -= usize::from(is_repeated);
+            is_new || is_repeated
+        });
+        let span = self.end().saturating_sub(begin).max(SHORT_SPAN_MAX);
+        for (at, _) in &mut self.faults {
+            *at = begin + at.saturating_sub(begin).mul_f64(SHORT_SPAN_MAX.div_duration_f64(span));
+        }
     }
 
     /// When the next fault is due.

@@ -391,6 +391,11 @@ impl Invariants {
             .forget_producers(usize::try_from(below.get()).unwrap());
     }
 
+    /// The partition is a mirror, whose own checks judge the offsets without a record.
+    pub fn allow_gaps(&mut self, at: TopicPartition) {
+        self.expected.entry(at).or_default().may_have_gaps = true;
+    }
+
     /// Another cluster has committed these records.
     pub fn inherit(&mut self, at: TopicPartition, records: &[Record]) {
         let records: Vec<_> = records.iter().copied().map(Some).collect();

@@ -7,7 +7,8 @@
 //! record must be present on all replicas, once and in order.
 //!
 //! The tests are in `random`, `rare` and `defects`. Some histories also move replicas (`moves`),
-//! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), or combine these.
+//! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), copy another cluster
+//! (`mirrors`), or combine these.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -33,6 +34,7 @@ mod invariants;
 mod lagging;
 mod machine;
 mod messages;
+mod mirrors;
 mod moves;
 mod network;
 mod observed_log;

@@ -8,6 +8,7 @@ use thalweg_broker::coordinator::{Answer, Request};
 use thalweg_broker::replication::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaSynced,
 };
+use thalweg_migration::plan::{TargetAnswer, TargetRequest};
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 use thalweg_queues::{self as queues, Letters};
 
@@ -89,6 +90,11 @@ pub enum ClientRequest {
         at: TopicPartition,
         letters: Box<Letters>,
     },
+    /// An append or a deletion of a mirror's copier.
+    Mirror {
+        at: TopicPartition,
+        request: TargetRequest,
+    },
 }
 
 /// The answer to a client.
@@ -104,6 +110,7 @@ pub enum ClientResponse {
     ReadFrom(BrokerId),
     Transaction(Box<Reply>),
     Received(Box<queues::Response>),
+    Mirror(TargetAnswer),
     Failed(ErrorCode),
 }
 
@@ -181,6 +188,13 @@ impl fmt::Display for Message {
             Self::ClientRequest(number, ClientRequest::Transaction(call)) => {
                 write!(f, "call {number} to {}: {:?}", call.at, call.body)
             }
+            Self::ClientRequest(
+                number,
+                ClientRequest::Mirror {
+                    at,
+                    request: TargetRequest::Append { expected_end, end, .. },
+                },
+            ) => write!(f, "append {number} to {at}: {expected_end}..{end}"),
             Self::ClientResponse(number, ClientResponse::Transaction(reply)) => match &**reply {
                 Reply::Read(batches, aborted) => {
                     write!(f, "reply {number}: {} bytes, aborted {aborted:?}", batches.len())

@@ -137,7 +137,7 @@ impl ObservedLog {
     }
 
     /// Checks that compaction has removed only records with a later record of the same key, and tombstones whose older
-    /// records are all gone. Histories with transactions check the records that are not plain themselves.
+    /// records are all gone. Histories with transactions or a mirror check the records that are not plain themselves.
     pub fn check_gaps(&mut self, committed: &[Record]) -> CheckResult {
         if !self.damage.is_empty() || !std::mem::take(&mut self.has_gaps) {
             return Ok(());

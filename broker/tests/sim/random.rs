@@ -21,6 +21,9 @@ const ALL_MOVES: u64 = 10 * ROUND;
 /// The number of histories with tiered topics in which every fault, every operation and the rarer events are expected.
 const ALL_TIERING: u64 = 1_000;
 
+/// The number of histories with a mirror in which every fault and the rarer events are expected.
+const ALL_MIRRORS: u64 = 200;
+
 /// The number of histories with a queue in which every kind of fault is expected, and the rarer events.
 const ALL_FAULTS: u64 = 5 * ROUND;
 /// The number of histories of their theme in which every kind of damage is expected.
@@ -78,6 +81,9 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
     if setup.theme.is_some() || count < ROUND {
         return;
     }
+    if setup.has_mirror {
+        return totals.assert_mirrors(setup, count >= ALL_MIRRORS);
+    }
     if setup.has_tiering {
         return totals.assert_tiering(setup, count >= ALL_TIERING);
     }
@@ -125,6 +131,14 @@ fn few_histories_with_tiering() {
     use Occurrence::{RemoteRead, RemoteReadOfQueue, SweptObject, TrimmedLog};
     let totals = run(1..4, Setup::default().with_queue().with_tiering());
     totals.assert_occurred(&[TrimmedLog, RemoteRead, RemoteReadOfQueue, SweptObject]);
+}
+
+#[test]
+fn few_histories_with_mirrors() {
+    use Occurrence::{CopiedCommit, RemoteReadOfQueue, SealOfPromotion};
+    let setup = Setup::default().with_mirror();
+    run(0..4, setup).assert_occurred(&[CopiedCommit, SealOfPromotion]);
+    run(2..4, setup.with_queue().with_tiering()).assert_occurred(&[RemoteReadOfQueue]);
 }
 
 #[test]
@@ -179,10 +193,25 @@ fn histories_with_moves_with_transactions_with_queues() {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn histories_with_tiering() {
-    let [has_moves, has_transactions, has_queue] = ["MOVES", "TRANSACTIONS", "QUEUES"]
-        .map(|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()));
+    let [has_moves, has_transactions, has_queue] = ["MOVES", "TRANSACTIONS", "QUEUES"].map(is_set);
     let setup = Setup { has_moves, has_transactions, has_queue, ..Setup::default() };
     run(ROUND..2 * ROUND, setup.with_tiering());
+}
+
+/// `QUEUES=1` adds a queue on the mirror, and `TIERING=1` tiers it.
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_mirrors() {
+    assert!(
+        !is_set("MOVES") && !is_set("TRANSACTIONS"),
+        "MIRRORS=1 combines only with QUEUES=1 and TIERING=1; it has transactions of its own"
+    );
+    let [has_queue, has_tiering] = ["QUEUES", "TIERING"].map(is_set);
+    run(ROUND..2 * ROUND, Setup { has_queue, has_tiering, ..Setup::default() }.with_mirror());
+}
+
+fn is_set(variable: &str) -> bool {
+    std::env::var_os(variable).is_some_and(|it| !it.is_empty())
 }
 
 #[test]
@@ -202,8 +231,13 @@ fn one_damaged_disk_loses_nothing() {
 fn same_seed_gives_the_same_history() {
     let history = |seed, setup| scenario::run(seed, History::recording(), setup).1.history.text();
     let plain = Setup::default();
-    let others =
-        [plain.with_moves(), plain.with_transactions(), plain.with_queue(), plain.with_tiering()];
+    let others = [
+        plain.with_moves(),
+        plain.with_transactions(),
+        plain.with_queue(),
+        plain.with_tiering(),
+        plain.with_mirror(),
+    ];
     let others = others.into_iter().flat_map(|setup| [(1, setup), (2, setup)]);
     // Seed 8 has no quorum.
     for (seed, setup) in [0, 1, 2, 8].map(|seed| (seed, plain)).into_iter().chain(others) {

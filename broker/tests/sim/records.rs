@@ -1,19 +1,48 @@
 //! Records in the form in which the checks compare them: offset, epoch, producer sequence, key.
 
 use std::str::FromStr;
+use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_broker::coordinator::{self, Outcome};
-use thalweg_protocol::batch::control::ControlRecord;
+use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{BatchHeader, BatchReader, RecordRef};
-use thalweg_protocol::{LeaderEpoch, ProducerId, ProducerPair, TransactionNumber};
+use thalweg_protocol::{LeaderEpoch, ProducerId, ProducerPair, TimestampMs, TransactionNumber};
 
+use crate::machine::EPOCH_MS;
 use crate::transactions::Copied;
 
 /// Set in the number of a record that is not plain. The rest of such a number is the record's offset.
 const UNSEQUENCED: u64 = 1 << 63;
 
-/// Only histories with transactions or a queue have other records than plain ones.
+/// The source's clock is a day behind, and each of its histories has an hour of its own. So the timestamp of a record tells
+/// its origin, also in a marker.
+const SOURCE_EPOCH_MS: i64 = EPOCH_MS - 24 * HOUR_MS;
+const HOUR_MS: i64 = 3_600_000;
+
+/// The most histories of a log in the source.
+pub const HISTORIES_MAX: u8 = 8;
+
+/// The group whose offsets are copied from the source.
+pub const COPIED_GROUP: &str = "readers";
+
+/// A record that was written at the source of a mirror.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Mirrored {
+    /// The number of the history in which it was written.
+    pub history: u8,
+    pub producer: ProducerId,
+    pub content: Content,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Content {
+    Plain { key: u8 },
+    Transactional { key: u8 },
+    Marker(Marker),
+}
+
+/// Only histories with transactions, a queue or a mirror have other records than plain ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Plain,
@@ -30,6 +59,16 @@ pub enum Kind {
         partition: i32,
         offset: i64,
         written_ms: i64,
+    },
+    Mirrored(Mirrored),
+    Seal,
+    /// An offset of a mirror without a record.
+    Gap,
+    /// A commit of [`COPIED_GROUP`]. A copied commit has a number as its metadata.
+    Offset {
+        partition: usize,
+        offset: i64,
+        copy: Option<usize>,
     },
 }
 
@@ -60,6 +99,10 @@ impl Record {
         }
     }
 
+    pub fn gap(offset: usize) -> Self {
+        Self { number: UNSEQUENCED | offset as u64, kind: Kind::Gap, ..Self::unknown(offset) }
+    }
+
     pub fn is_unknown(&self) -> bool {
         self.number == u64::MAX
     }
@@ -68,8 +111,40 @@ impl Record {
     pub fn job_key(&self) -> Option<u32> {
         match self.kind {
             Kind::Transactional { copied, .. } => Some(copied.key),
+            Kind::Mirrored(Mirrored {
+                content: Content::Plain { key } | Content::Transactional { key },
+                ..
+            }) => Some(key.into()),
             _ => self.key.map(u32::from),
         }
+    }
+
+    /// The producer of a record in a transaction.
+    pub fn transaction(&self) -> Option<ProducerId> {
+        match self.kind {
+            Kind::Transactional { pair, .. } => Some(pair.id),
+            Kind::Mirrored(Mirrored {
+                producer, content: Content::Transactional { .. }, ..
+            }) => Some(producer),
+            _ => None,
+        }
+    }
+
+    /// The producer whose transaction the record ends, and the outcome.
+    pub fn marker(&self) -> Option<(ProducerId, Marker)> {
+        match self.kind {
+            Kind::Marker(outcome) => Some((outcome.pair.id, outcome.marker)),
+            Kind::Mirrored(Mirrored { producer, content: Content::Marker(marker), .. }) => {
+                Some((producer, marker))
+            }
+            _ => None,
+        }
+    }
+
+    /// The history of the source in which the record was written.
+    pub fn history(&self) -> Option<u8> {
+        let Kind::Mirrored(mirrored) = self.kind else { return None };
+        Some(mirrored.history)
     }
 
     /// The producer id and sequence number of a plain record that is known.
@@ -87,6 +162,12 @@ pub fn number_of(producer: ProducerId, sequence: i32) -> u64 {
     (u64::try_from(producer.get()).unwrap() << 32) | u64::try_from(sequence).unwrap()
 }
 
+/// The timestamp of a record that the source writes now.
+pub fn source_time(history: u8, now: Duration) -> TimestampMs {
+    let begin = SOURCE_EPOCH_MS + i64::from(history) * HOUR_MS;
+    TimestampMs::new(begin + i64::try_from(now.as_millis()).unwrap())
+}
+
 /// The records of whole batches.
 pub fn records_of(batches: &Bytes) -> impl Iterator<Item = Record> {
     BatchReader::new(batches.clone()).flat_map(|batch| {
@@ -101,7 +182,8 @@ fn record_of(header: &BatchHeader, record: &RecordRef<'_>) -> Record {
     let (offset, epoch, kind) = (record.offset.get(), header.leader_epoch, kind_of(header, record));
     if kind != Kind::Plain {
         let number = UNSEQUENCED | u64::try_from(offset).unwrap();
-        return Record { offset, epoch, number, key: None, is_tombstone: false, kind };
+        let is_tombstone = matches!(kind, Kind::Mirrored(_)) && record.value.is_none();
+        return Record { offset, epoch, number, key: None, is_tombstone, kind };
     }
     let position = i32::try_from(record.offset.get() - header.base_offset.get()).unwrap();
     let number = number_of(header.producer, header.base_sequence.get() + position);
@@ -119,7 +201,11 @@ fn record_of(header: &BatchHeader, record: &RecordRef<'_>) -> Record {
 
 fn kind_of(header: &BatchHeader, record: &RecordRef<'_>) -> Kind {
     let pair = ProducerPair { id: header.producer, epoch: header.producer_epoch };
-    if header.attributes.is_control() {
+    if header.is_seal() {
+        Kind::Seal
+    } else if let Some(mirrored) = mirrored(header, record) {
+        Kind::Mirrored(mirrored)
+    } else if header.attributes.is_control() {
         let control = ControlRecord::decode(record.key, record.value).unwrap().unwrap();
         let number = TransactionNumber::new(control.coordinator_epoch);
         Kind::Marker(Outcome { pair, number, marker: control.marker })
@@ -136,13 +222,31 @@ fn kind_of(header: &BatchHeader, record: &RecordRef<'_>) -> Kind {
         Kind::Letter { partition, offset, written_ms: record.timestamp.get() }
     } else {
         let [key, value] = [record.key, record.value].map(|it| it.map(Bytes::copy_from_slice));
-        Kind::Shard(match coordinator::Record::decode(key.unwrap(), value).unwrap() {
+        match coordinator::Record::decode(key.unwrap(), value).unwrap() {
             Some(coordinator::Record::Transaction(_, Some(stored))) => {
-                stored.ending.map(|ending| ending.outcome)
+                Kind::Shard(stored.ending.map(|ending| ending.outcome))
             }
-            _ => None,
-        })
+            Some(coordinator::Record::Offset(group, at, Some(it))) if &*group == COPIED_GROUP => {
+                let partition = usize::try_from(at.partition.get()).unwrap();
+                Kind::Offset { partition, offset: it.offset.get(), copy: it.metadata.parse().ok() }
+            }
+            _ => Kind::Shard(None),
+        }
     }
+}
+
+fn mirrored(header: &BatchHeader, record: &RecordRef<'_>) -> Option<Mirrored> {
+    let hours = (record.timestamp.get() - SOURCE_EPOCH_MS).div_euclid(HOUR_MS);
+    let history = u8::try_from(hours).ok().filter(|history| *history < HISTORIES_MAX)?;
+    let key = record.key.unwrap()[0];
+    let content = if header.attributes.is_control() {
+        Content::Marker(ControlRecord::decode(record.key, record.value).unwrap().unwrap().marker)
+    } else if header.attributes.is_transactional() {
+        Content::Transactional { key }
+    } else {
+        Content::Plain { key }
+    };
+    Some(Mirrored { history, producer: header.producer, content })
 }
 
 fn number_in<T: FromStr>(record: &RecordRef<'_>, header: &str) -> Option<T> {

@@ -69,6 +69,10 @@ impl World {
             let plan = adapt(TopicPlan::for_transactions(self.theme, &mut self.planner));
             self.create_transaction_topics(plan)?;
             self.transaction_roles()
+        } else if setup.has_mirror {
+            // The source's records are few, and so are ours.
+            let plan = adapt(TopicPlan::for_queue(self.theme, false, &mut self.planner));
+            self.begin_mirror(plan)?
         } else {
             let plan_of = if setup.has_queue { TopicPlan::for_queue } else { TopicPlan::new };
             let plan = adapt(plan_of(self.theme, self.may_lose, &mut self.planner));
@@ -92,12 +96,18 @@ impl World {
         let has_spare_copies = self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies);
         let (theme, has_quorum) = (self.theme, self.has_quorum);
         self.plan = Plan::new(theme, begin, has_spare_copies, has_quorum, &mut self.planner);
+        if setup.has_mirror {
+            self.plan.shorten(begin);
+        }
         self.add(begin, Event::Operate);
         if let Some(delay_us_max) = self.theme.delay_us_max(&mut self.planner) {
             self.network.conditions = Conditions { delay_us_max, ..Conditions::GOOD };
         }
         self.schedule_moves()?;
-        let end = if setup.has_tiering { self.schedule_tier_operations() } else { self.now };
+        let mut end = if setup.has_tiering { self.schedule_tier_operations() } else { self.now };
+        if setup.has_mirror {
+            end = end.max(self.schedule_migration());
+        }
         self.inject_faults()?;
         while self.now < end {
             self.step()?;
@@ -157,6 +167,7 @@ impl World {
         }
         self.end_operations();
         self.end_tier_operations();
+        self.end_migration_faults();
         self.align_clocks();
         let began = self.now;
         self.run_until(
@@ -168,6 +179,7 @@ impl World {
         self.check_balance()?;
         self.check_records()?;
         self.judge_transactions()?;
+        self.judge_migration()?;
         self.judge_queue()?;
         self.judge_tiering()
     }
@@ -185,18 +197,19 @@ impl World {
                 read_to(reader.at, u64::try_from(reader.offset.get()).unwrap())
             }
             Role::Copier(copier) => copier.is_done(read_to),
-            Role::Worker(_) | Role::Scripted(_) => true,
+            Role::Worker(_) | Role::Tasks(_) | Role::Scripted(_) => true,
         };
         image.live_brokers().count() == self.members().count()
             && self.machines.iter().all(|it| it.presence != Presence::Awaited)
             && self.clients.iter().all(is_done)
             && self.partitions.iter().all(|at| self.invariants.is_settled(&image, *at))
             && self.have_transactions_ended()
+            && self.has_migration_ended()
     }
 
     /// Describes the position of each replica and client, for the error message.
     pub fn describe(&self) -> String {
-        let mut text = String::new();
+        let mut text = self.describe_migration();
         for machine in &self.machines {
             let Some(process) = &machine.process else { continue };
             let image = process.core.image();

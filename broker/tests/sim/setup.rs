@@ -19,6 +19,8 @@ pub struct Setup {
     pub has_queue: bool,
     /// Whether the topic is tiered.
     pub has_tiering: bool,
+    /// Whether the topic begins as a mirror of a simulated source.
+    pub has_mirror: bool,
     pub driver_defect: Option<DriverDefect>,
 }
 
@@ -49,11 +51,16 @@ impl Setup {
         Self { has_tiering: true, ..self }
     }
 
-    /// In a search with tiered topics, each third history has transactions, and each fifth has moves.
+    pub fn with_mirror(self) -> Self {
+        Self { has_mirror: true, ..self }
+    }
+
+    /// In a search with tiered topics and no mirror, each third history has transactions, and each fifth has moves.
     pub fn mixed(self, seed: u64) -> Self {
+        let mixes = self.has_tiering && !self.has_mirror;
         Self {
-            has_transactions: self.has_transactions || self.has_tiering && seed % 3 == 1,
-            has_moves: self.has_moves || self.has_tiering && seed % 5 == 2,
+            has_transactions: self.has_transactions || mixes && seed % 3 == 1,
+            has_moves: self.has_moves || mixes && seed % 5 == 2,
             ..self
         }
     }
@@ -66,7 +73,8 @@ impl Setup {
 
     pub fn theme_of(self, seed: u64) -> Theme {
         let theme = Theme::of_seed(seed);
-        self.theme.unwrap_or(if self.has_transactions { theme.for_transactions() } else { theme })
+        let has_transactions = self.has_transactions || self.has_mirror;
+        self.theme.unwrap_or(if has_transactions { theme.for_transactions() } else { theme })
     }
 
     /// The command that repeats a random history.
@@ -76,6 +84,9 @@ impl Setup {
         let transactions = if self.has_transactions { " TRANSACTIONS=1" } else { "" };
         let queues = if self.has_queue { " QUEUES=1" } else { "" };
         let tiering = if self.has_tiering { " TIERING=1" } else { "" };
-        format!("make sim-cluster SEED={seed}{theme}{moves}{transactions}{queues}{tiering}")
+        let mirrors = if self.has_mirror { " MIRRORS=1" } else { "" };
+        format!(
+            "make sim-cluster SEED={seed}{theme}{moves}{transactions}{queues}{tiering}{mirrors}"
+        )
     }
 }

@@ -96,6 +96,43 @@ pub enum Occurrence {
     Attachment,
     /// An attachment has found a catalog that the metadata did not know.
     AdoptedCatalog,
+    /// An unclean election has lost records of a mirror's source.
+    UncleanSource,
+    RecreatedSource,
+    /// A copier has stopped, because the source contradicts the mirror.
+    Divergence,
+    /// The source has also removed the overlap, so that no copier could notice that.
+    MixedHistories,
+    StalledCopier,
+    KilledCopier,
+    /// A request of a copier is sent up to seconds late.
+    LateRequest,
+    LostResponse,
+    AppendAtOtherEnd,
+    AppendAfterPromotion,
+    /// An offset without a record was committed in a mirror.
+    CopiedGap,
+    CopiedDeletion,
+    SealInGap,
+    /// A tiered mirror has paused its copier.
+    FullMirror,
+    /// A copier has verified a compacted partition.
+    ComparedKeys,
+    CopiedCommit,
+    RefusedCopyOfCommit,
+    MovedConsumer,
+    /// A mirror has refused a batch of our producer.
+    WriteToMirror,
+    /// A mirror, or the coordinator, has refused our transaction.
+    RefusedTransaction,
+    /// A promotion without `--force`.
+    Promotion,
+    Failover,
+    /// A history has ended with a mirror that has caught up.
+    Standby,
+    AbortOfPromotion,
+    SealOfPromotion,
+    TransactionAfterPromotion,
 }
 
 impl Occurrence {
@@ -129,6 +166,37 @@ impl Occurrence {
         Self::FailedStoreRequest,
         Self::LateStoreRequest,
         Self::Attachment,
+    ];
+
+    /// The events that a round of histories with a mirror must have.
+    const OF_MIRRORS: [Self; 12] = [
+        Self::StalledCopier,
+        Self::KilledCopier,
+        Self::LateRequest,
+        Self::LostResponse,
+        Self::AppendAtOtherEnd,
+        Self::CopiedDeletion,
+        Self::CopiedCommit,
+        Self::RefusedTransaction,
+        Self::Promotion,
+        Self::Failover,
+        Self::SealOfPromotion,
+        Self::TransactionAfterPromotion,
+    ];
+
+    /// The events that a long run of such histories must have, too.
+    const RARE_OF_MIRRORS: [Self; 11] = [
+        Self::UncleanSource,
+        Self::RecreatedSource,
+        Self::Divergence,
+        Self::AppendAfterPromotion,
+        Self::CopiedGap,
+        Self::SealInGap,
+        Self::RefusedCopyOfCommit,
+        Self::MovedConsumer,
+        Self::WriteToMirror,
+        Self::Standby,
+        Self::AbortOfPromotion,
     ];
 }
 
@@ -197,6 +265,10 @@ impl Totals {
         expected.iter().copied().filter(|fault| !self.faults.contains_key(fault)).collect()
     }
 
+    pub fn has_occurred(&self, occurrence: Occurrence) -> bool {
+        self.occurrences.contains_key(&occurrence)
+    }
+
     pub fn assert_occurred(&self, expected: &[Occurrence]) {
         assert_counted(&self.occurrences, expected);
     }
@@ -261,6 +333,35 @@ impl Totals {
         if setup.has_queue {
             self.assert_queues(setup.has_transactions);
         }
+    }
+
+    /// Fails unless a round of histories has copied and promoted mirrors. A long run must also have the rarer events.
+    pub fn assert_mirrors(&self, setup: Setup, is_long: bool) {
+        use Occurrence::{
+            AbortedJob, AcceptedJob, Compaction, ComparedKeys, DeletedJob, FullMirror, RemoteRead,
+            RemoteReadOfQueue, RepairInPlace, RequestedLogStart, TrimmedLog,
+        };
+        self.assert_occurred(&Occurrence::OF_MIRRORS);
+        if setup.has_queue {
+            self.assert_occurred(&[AcceptedJob, AbortedJob]);
+        }
+        if setup.has_tiering {
+            self.assert_occurred(&[TrimmedLog, RemoteRead]);
+        }
+        if !is_long {
+            return;
+        }
+        self.assert_occurred(&Occurrence::RARE_OF_MIRRORS);
+        // The other faults need the themes that do not suit transactions.
+        let unsuitable = [Fault::BlockedDisk, Fault::Durability, Fault::ReplicationFactor];
+        let faults: Vec<_> = Fault::ALL.into_iter().filter(|it| !unsuitable.contains(it)).collect();
+        assert_counted(&self.faults, &faults);
+        self.assert_occurred(match (setup.has_tiering, setup.has_queue) {
+            (false, false) => &[Compaction, ComparedKeys, RepairInPlace],
+            (false, true) => &[Compaction, ComparedKeys, DeletedJob],
+            (true, false) => &[FullMirror, RequestedLogStart],
+            (true, true) => &[FullMirror, RequestedLogStart, RemoteReadOfQueue],
+        });
     }
 
     /// Fails unless operators and the balancer have moved replicas.

@@ -19,6 +19,7 @@ use crate::invariants::{CheckResult, Invariants};
 use crate::lagging::LagRemovals;
 use crate::machine::{Armed, Machine, Presence};
 use crate::messages::{Address, Envelope, Message, Node, Outgoing};
+use crate::mirrors::Migration;
 use crate::moves::{MovePlan, Stalls};
 use crate::network::{CONNECTION_TIMEOUT, Network};
 use crate::operator::Repair;
@@ -63,6 +64,8 @@ pub enum Event {
     Tier(TierOperation),
     /// The end of such an operation, with the machine that it concerns.
     EndTier(TierOperation, usize),
+    /// A turn of the source and the operator in a history with a mirror.
+    Migrate,
 }
 
 impl Event {
@@ -112,6 +115,8 @@ pub struct World {
     pub queue: Option<QueueCourse>,
     /// `None` in a history without tiered topics.
     pub tiering: Option<TieringCourse>,
+    /// `None` in a history without a mirror, and until its topics exist.
+    pub migration: Option<Migration>,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
     lag_removals: LagRemovals,
@@ -163,7 +168,8 @@ impl World {
         let is_asked = std::env::var("DURABILITY").is_ok_and(|it| it == "replicated");
         let may_lose = (is_asked || rng.u8(..8) == 0 || setup.has_tiering && rng.u8(..4) == 0)
             && !theme.needs_spare_copies()
-            && !setup.has_transactions;
+            && !setup.has_transactions
+            && !setup.has_mirror;
         // With moves, brokers without a vote take the places of voters that leave.
         let voters = if count == 5 && moves.is_none() && rng.bool() { 5 } else { 3 };
         let mut world = Self {
@@ -191,6 +197,7 @@ impl World {
             transactions: None,
             queue: None,
             tiering: None,
+            migration: None,
             clients: Vec::new(),
             invariants: Invariants::default(),
             lag_removals: LagRemovals::default(),
@@ -234,6 +241,7 @@ impl World {
             Event::Reorganise => self.reorganise(),
             Event::Tier(operation) => self.operate_tiers(operation),
             Event::EndTier(operation, index) => self.end_tier_operation(operation, index),
+            Event::Migrate => self.migrate(),
             Event::Vote => {
                 self.vote();
                 Ok(())
@@ -421,7 +429,7 @@ impl World {
                         .blocked(self.now)
                         .map(|(began, _)| self.now.saturating_sub(began)),
                     has_duplicates: self.network.duplicated > 0,
-                    has_transactions: self.transactions.is_some(),
+                    has_transactions: self.transactions.is_some() || self.migration.is_some(),
                     queue_limits: self.queue.as_ref().map(|queue| queue.plan.limits),
                     tiering: machine.tiering.as_ref(),
                     driver_defect: machine.driver_defect,
@@ -469,6 +477,7 @@ impl World {
                 self.repair_later(Repair::Disk(index));
             }
         }
+        let served = self.take_served(index);
         if self.machines[index].disk.is_down() {
             let crash = Crash::seeded(self.rng.u64(..));
             let downtime = Duration::from_millis(self.rng.u64(0..4_000));
@@ -487,6 +496,7 @@ impl World {
         self.follow_controller(index)?;
         self.check_transactions(index)?;
         self.check_tiering(index)?;
+        self.check_migration(index, &served)?;
         if self.moves.is_some() {
             self.check_moves(index)?;
             self.retire_removed();

@@ -389,7 +389,8 @@ fn relies_on_connection(body: &Body) -> bool {
     )
 }
 
-fn commit_of(group: &str, partition: TopicPartition, offset: Offset) -> Commit {
+/// The commit of a consumer that is no member of its group.
+pub fn commit_of(group: &str, partition: TopicPartition, offset: Offset) -> Commit {
     let leader_epoch = LeaderEpoch::UNCHECKED;
     Commit {
         group: group.to_owned(),

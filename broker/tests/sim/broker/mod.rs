@@ -16,6 +16,7 @@
 //! | `coordinator`, `shard`, `outbound` | `coordinator/`, and the handlers of transactions; only in histories with them or a queue | `ShardState`, `Partition` |
 //! | `queue` | `coordinator/queues/`, `api/queues/`, and the append of dead letters | `Queue`, `LedLogs`, `Letters` |
 //! | `tiering`, `remote_reads` | `tiering/driver/`, `remote_reads/` and the cache; only in histories with tiered topics | `Uploads`, `LogStarts`, `CatalogWriter`, `sweep`, `Objects` |
+//! | `mirroring` | `api/mirrors/`, and the handler of deletions; only in histories with a mirror | `Partition` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
 //!
@@ -42,6 +43,7 @@ mod coordinator;
 mod fetchers;
 mod healer;
 mod membership;
+mod mirroring;
 mod outbound;
 mod peers;
 mod process;
@@ -55,6 +57,8 @@ mod submissions;
 mod tiering;
 
 pub use balancing::BALANCER;
+pub use coordinator::commit_of;
+pub use mirroring::Served;
 pub use peers::Peers;
 pub use process::{Process, ProcessContext};
 pub use replicas::Replicas;

@@ -269,7 +269,7 @@ impl Process {
         }
     }
 
-    /// Asks the controller for the log start of an operator's deletion.
+    /// Asks the controller for the log start of a deletion.
     pub fn raise_start(&mut self, raise: StartRaise) {
         self.submit(Purpose::Heads, &ControllerRequest::RaiseStarts { raises: vec![raise] });
     }
@@ -340,6 +340,9 @@ impl Process {
                 if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
                     replicas.queue.append_letters((from, number), (at, &letters), &broker, context);
                 }
+            }
+            (Message::ClientRequest(number, ClientRequest::Mirror { at, request }), Some(it)) => {
+                it.mirroring.receive((from, number), (at, request), now);
             }
             (Message::ClientResponse(number, response), Some(it)) if it.queue.awaits(number) => {
                 it.queue.answered(number, response);
@@ -521,8 +524,10 @@ impl Process {
         if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
             replicas.coordinator.run(&broker, context);
             replicas.queue.run(&broker, context);
+            let raises = replicas.mirroring.run(&broker, &replicas.serving.sessions, context);
             // The flusher must see the records that the coordinator has appended.
             replicas.sync(now, context.speed, context.rng);
+            raises.into_iter().for_each(|raise| self.raise_start(raise));
         }
         self.run_tiering(image, context);
         self.stay_unfenced(epoch, image);

@@ -1,11 +1,11 @@
 //! Serves the reads of records that only the store has, without the product's cache.
 
 use thalweg_broker::partition::{Fetched, Partition, PartitionError};
+use thalweg_protocol::batch::BatchHeader;
 use thalweg_remote::{Cause, Chain, Operation, RemoteError, StoreError};
 
 use super::process::ProcessContext;
 use super::tiering::at_once;
-use crate::records::records_of;
 use crate::totals::Occurrence;
 
 /// Adds the records from the store if `fetched` needs them.
@@ -24,8 +24,8 @@ pub fn complete(
     };
     context.totals.note(Occurrence::FailedRemoteRead, read.is_err().into());
     let read = read.map_err(|error| partition.remote_failed(&remote, error))?;
-    let first = records_of(&read.bytes().to_bytes().unwrap()).next();
-    assert!(first.is_none_or(|it| it.offset <= from.get()), "a read at {from} skips to {first:?}");
+    let first = BatchHeader::decode(&read.bytes().to_bytes().unwrap()).ok();
+    assert!(first.is_none_or(|it| it.base_offset <= from), "a read at {from} skips to {first:?}");
     context.totals.note(Occurrence::RemoteRead, 1);
     fetched.fill(read);
     Ok(fetched)

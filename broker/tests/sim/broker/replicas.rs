@@ -21,6 +21,7 @@ use thalweg_storage::{DirState, LogDir};
 
 use super::coordinator::Coordinator;
 use super::fetchers::Fetchers;
+use super::mirroring::Mirroring;
 use super::queue::QueueDriver;
 use super::serving::Serving;
 use crate::machine::DiskSpeed;
@@ -87,6 +88,7 @@ pub struct Replicas {
     pub serving: Serving,
     pub coordinator: Coordinator,
     pub queue: QueueDriver,
+    pub mirroring: Mirroring,
     /// The number of attempts to repair each damaged log.
     pub repair_attempts: BTreeMap<TopicPartition, u32>,
     assignment: Assignment,
@@ -141,6 +143,7 @@ impl Replicas {
             serving: Serving::new(Arc::clone(&table)),
             coordinator: Coordinator::new(incarnation),
             queue: QueueDriver::default(),
+            mirroring: Mirroring::default(),
             table,
             proposals,
             repair_attempts: BTreeMap::new(),

@@ -135,8 +135,9 @@ impl Serving {
             }
             ClientRequest::Transaction(_)
             | ClientRequest::Receive(_)
-            | ClientRequest::AppendLetters { .. } => {
-                unreachable!("the coordinator and the queue serve these calls")
+            | ClientRequest::AppendLetters { .. }
+            | ClientRequest::Mirror { .. } => {
+                unreachable!("other parts serve these calls")
             }
         };
         respond(to, served, context);
@@ -215,6 +216,8 @@ impl Serving {
                 Ok(attempt) => panic!("a plain batch that never changes has led to {attempt:?}"),
                 Err(error) => {
                     context.log(|| format!("refused a batch: {error}"));
+                    let is_mirror = error.code() == ErrorCode::ReadOnlyMirror;
+                    context.totals.note(Occurrence::WriteToMirror, is_mirror.into());
                     respond(to, ClientResponse::Failed(error.code()), context);
                 }
             }

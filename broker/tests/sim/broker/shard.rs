@@ -204,6 +204,10 @@ impl Topics for ImageTopics {
         }
     }
 
+    fn is_mirror(&self, id: TopicId) -> bool {
+        self.0.topic(id).is_some_and(|topic| topic.is_mirror())
+    }
+
     fn has_acls(&self) -> bool {
         false
     }

@@ -36,6 +36,7 @@ pub fn take_stale_for_refused(
             insync_replicas_min: topic.insync_replicas_min(),
             awaits_sync: entry.awaits_sync,
             unclean_epoch: entry.unclean_epoch,
+            mirror: topic.mirror().state,
         };
         if partition.leads_in(leadership.epoch) {
             partition.lead(&leadership, now).unwrap();

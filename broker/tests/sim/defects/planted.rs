@@ -47,4 +47,8 @@ pub enum DriverDefect {
     ElectWithoutLastEntry,
     /// A coordinator sends markers before their decision is committed.
     SendMarkersEarly,
+    /// A leader answers the empty append of a copier although another broker may lead by now.
+    ConfirmWhileDeposed,
+    /// The deletion of a copier means the high watermark, instead of a named offset.
+    DeleteUnnamed,
 }

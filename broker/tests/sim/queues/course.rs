@@ -51,7 +51,8 @@ impl World {
         };
         let shards = TopicPlan { is_compacted: true, ..letters.clone() };
         let mut topics = vec![place(letters.request(LETTERS))];
-        if self.transactions.is_none() {
+        let has_shard = self.invariants.image().topic_named(OFFSETS_TOPIC).is_some();
+        if !has_shard {
             topics.push(place(NewTopic { internal: true, ..shards.request(OFFSETS_TOPIC) }));
         }
         let controller = self.controller_mut().unwrap();
@@ -72,7 +73,7 @@ impl World {
             letters: TopicPartition::new(topic(LETTERS).id, PartitionIndex::new(0)),
         };
         self.partitions.push(layout.letters);
-        self.partitions.extend(self.transactions.is_none().then_some(layout.shard));
+        self.partitions.extend((!has_shard).then_some(layout.shard));
         let journal = Journal::default();
         self.queue = Some(QueueCourse { plan, layout, journal, wall_offset_ms_max: None });
         self.check_node(Node::Broker(0))

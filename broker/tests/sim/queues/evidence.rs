@@ -67,14 +67,15 @@ fn queued_records(
     let (mut records, mut markers, mut later_keys) =
         (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
     for (offset, record) in log.committed.iter().enumerate().rev() {
-        let is_aborted = match record.kind {
-            Kind::Marker(outcome) => {
-                markers.insert(outcome.pair.id, outcome.marker);
-                continue;
-            }
-            Kind::Transactional { pair, .. } => markers.get(&pair.id) != Some(&Marker::Commit),
-            _ => false,
-        };
+        if record.kind == Kind::Seal {
+            markers.clear();
+        }
+        markers.extend(record.marker());
+        if record.marker().is_some() || matches!(record.kind, Kind::Seal | Kind::Gap) {
+            continue;
+        }
+        let is_aborted =
+            record.transaction().is_some_and(|id| markers.get(&id) != Some(&Marker::Commit));
         let key = record.job_key().map(u32::to_be_bytes);
         let position = position(at.partition.get(), record.offset);
         let mut queued = QueuedRecord::new(position, id_of(record), key.as_ref().map(|it| &it[..]));

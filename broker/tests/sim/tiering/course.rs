@@ -115,8 +115,9 @@ impl World {
 
     /// Switches tiering on, and returns the clients that a history with tiered topics has besides `roles`.
     pub fn begin_tiering(&mut self, roles: &[Role]) -> Result<Vec<Role>, String> {
-        // The checks of transactions need all records that no reader has got.
-        let settings = choose_settings(self.transactions.is_none(), &mut self.planner);
+        // The checks of transactions need all records that no reader has got. A mirror has no retention.
+        let may_expire = self.transactions.is_none() && self.migration.is_none();
+        let settings = choose_settings(may_expire, &mut self.planner);
         ensure(self.configure(&settings)?, || format!("vacuous: {settings:?} are refused"))?;
         let mut added = Vec::new();
         if !roles.iter().any(|role| matches!(role, Role::Consumer(_))) {

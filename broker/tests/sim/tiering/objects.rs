@@ -23,7 +23,7 @@ pub fn place_of(offset: Offset) -> usize {
 #[derive(Debug)]
 struct Verified {
     bytes: Bytes,
-    /// `None` in a lost range.
+    /// `None` in a lost range, and in a gap of a mirror.
     last: Option<Record>,
 }
 
@@ -109,12 +109,21 @@ impl StoredObjects {
             let read = self.bucket.inspect(self.objects.read(&chain, &read));
             let read = read.map_err(|error| unreadable(&error))?;
             let (batches, start) = (read.bytes().to_bytes().unwrap(), from);
+            let skip_gaps = |from: Offset| {
+                let later = committed.iter().skip(place_of(from));
+                let gaps = later.take_while(|it| it.kind == Kind::Gap).count();
+                from.plus(i64::try_from(gaps).unwrap())
+            };
             for record in records_of(&batches).filter(|it| it.offset >= start.get()) {
+                from = skip_gaps(from);
                 let known = committed.get(place_of(from));
                 ensure(known.is_some_and(|it| *it == record || it.is_unknown()), || {
                     format!("has {record:?} in the object {name}, but {known:?} is committed")
                 })?;
                 (from, last) = (from.plus(1), Some(record));
+            }
+            if skip_gaps(from).min(name.end) > from {
+                (from, last) = (skip_gaps(from), None);
             }
             ensure(from > start, || format!("has no record at offset {from} in {name}"))?;
             self.note_transactions(at, batches, read.aborted());
@@ -141,11 +150,10 @@ impl StoredObjects {
     /// Compares the transactions in the objects with the markers that were committed since the last call.
     pub fn check_outcomes(&mut self, invariants: &Invariants) -> CheckResult {
         for shown in std::mem::take(&mut self.undecided) {
-            let mut later = invariants.committed(shown.at).iter().skip(place_of(shown.offset));
-            let marker = later.find_map(|record| match record.kind {
-                Kind::Marker(outcome) if outcome.pair.id == shown.producer => Some(outcome.marker),
-                _ => None,
-            });
+            let later = invariants.committed(shown.at).iter().skip(place_of(shown.offset));
+            let mut markers =
+                later.take_while(|it| it.kind != Kind::Seal).filter_map(Record::marker);
+            let marker = markers.find_map(|(id, marker)| (id == shown.producer).then_some(marker));
             match marker {
                 Some(marker) => ensure(shown.is_visible == (marker == Marker::Commit), || {
                     format!("the store has another outcome than {marker:?}: {shown:?}")

@@ -172,12 +172,17 @@ impl World {
             Err(PartitionError::StartNotCommitted { epoch, log_start, .. }) => {
                 let raise =
                     StartRaise { partition: partition.at(), leader_epoch: epoch, log_start };
-                self.course().checks.requested.raise(partition.at(), log_start);
+                self.note_requested_start(partition.at(), log_start);
                 self.machines[index].process.as_mut().unwrap().raise_start(raise);
                 true
             }
             taken => taken.is_ok_and(|log_start| log_start > Offset::ZERO),
         }
+    }
+
+    /// Notes that a client has asked for this log start of a tiered partition.
+    pub fn note_requested_start(&mut self, at: TopicPartition, log_start: Offset) {
+        self.course().checks.requested.raise(at, log_start);
     }
 
     /// Notes that an operator has deleted records of a partition while it was not tiered.

@@ -33,4 +33,5 @@ pub use calls::{Body, Call, Content, Copied, Reply, Write};
 pub use copier::Copier;
 pub use course::Transactions;
 pub use reader::CommittedReader;
+pub use session::{Layout, Names, Session, Step};
 pub use totals::TransactionTotals;

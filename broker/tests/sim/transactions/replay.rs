@@ -50,7 +50,7 @@ impl Replay {
                     self.spans[index].end = Some((offset, outcome.marker));
                 }
             }
-            Kind::Plain | Kind::Shard(_) | Kind::Letter { .. } => {}
+            _ => {}
         }
     }
 
@@ -74,7 +74,7 @@ impl Replay {
                     format!("{record:?} is committed, although the marker {last:?} has fenced it")
                 })?;
             }
-            Kind::Plain | Kind::Shard(None) | Kind::Letter { .. } => {}
+            _ => {}
         }
         self.apply(record);
         Ok(())
