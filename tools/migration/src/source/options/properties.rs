@@ -36,6 +36,8 @@ impl From<FileError> for OptionsError {
 #[derive(Default)]
 pub(super) struct Properties {
     unused: BTreeMap<String, Entry>,
+    /// Whether the file has its values in quotation marks, as a file of variables has.
+    quotes_values: bool,
     warnings: Vec<String>,
 }
 
@@ -56,6 +58,8 @@ impl Properties {
             let name = property.name.to_ascii_lowercase();
             properties.unused.insert(name.clone(), Entry(Property { name, ..property }));
         }
+        properties.quotes_values =
+            properties.unused.get("security.protocol").is_some_and(Entry::is_quoted);
         let is_known = |name: &String| name == "bootstrap.servers" || is_for_security(name);
         if !properties.unused.keys().any(is_known) {
             let path = path.display();
@@ -85,7 +89,10 @@ impl Properties {
     /// Takes out a user's name or a password, in which every character counts.
     pub(super) fn take_verbatim(&mut self, name: &str) -> Option<String> {
         let entry = self.take(&[name])?;
-        if entry.text() != entry.0.value {
+        if self.quotes_values {
+            return Some(entry.text().to_owned());
+        }
+        if entry.is_quoted() {
             self.warn(entry.error("is in quotation marks, which count as a part of it").0);
         }
         Some(entry.0.value)
@@ -121,6 +128,10 @@ fn is_for_security(name: &str) -> bool {
 impl Entry {
     fn is_for_security(&self) -> bool {
         is_for_security(&self.0.name) && !self.0.value.is_empty()
+    }
+
+    fn is_quoted(&self) -> bool {
+        self.text() != self.0.value
     }
 
     /// The value without quotation marks around it.

@@ -98,6 +98,12 @@ fn saved_forms_read_like_the_clean_file() {
 }
 
 #[test]
+fn file_may_quote_all_its_values() {
+    let options = load(&LIBRDKAFKA.replace('=', "=\"").replace('\n', "\"\n")).unwrap();
+    assert_eq!((password(&options), options.warnings().len()), (PASSWORD.as_bytes(), 0));
+}
+
+#[test]
 fn each_format_has_its_own_escapes() {
     let java = load(&JAVA.replace(PASSWORD, r#"a\\"; b=\\\\#\u00fc"#)).unwrap();
     assert_eq!(password(&java), r#"a"; b=\#ü"#.as_bytes());
