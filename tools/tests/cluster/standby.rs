@@ -43,9 +43,9 @@ async fn transact(client: &Client) -> Option<()> {
         transaction.flush().await.ok()?;
         sleep(PAUSE).await;
         if number % 3 == 0 {
-            transaction.abort().await.ok()?
+            transaction.abort().await.ok()?;
         } else {
-            transaction.commit().await.ok()?
+            transaction.commit().await.ok()?;
         }
     }
     None

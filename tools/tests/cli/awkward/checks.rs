@@ -1,4 +1,4 @@
-//! Holds every reader against the model, in the original cluster, in a restored backup, and with tiered topics.
+//! Holds every reader against the model, in the original cluster, in a restored backup, with tiered topics, and in mirrors.
 
 use serde_json::{Value, json};
 
@@ -25,6 +25,16 @@ fn every_reader_tells_the_truth() {
 fn every_reader_tells_the_truth_about_the_store() {
     let store = tempfile::tempdir().unwrap();
     check(&[("tiered", &Site::build_tiered(store.path()))]);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn every_reader_tells_the_truth_about_mirrors() {
+    let original = Site::build();
+    // A backup turns the damage into a lost range, which stops its mirror, too.
+    original.restored().mirrored();
+    let mirror = original.mirrored();
+    check(&[("mirror", &mirror), ("promoted", &original.mirrored().promoted(&original))]);
 }
 
 fn check(sites: &[(&str, &Site)]) {
@@ -140,6 +150,6 @@ fn compare_lag(site: &Site, topic: &Topic) -> Vec<String> {
     let after = position();
     expect(&after, "lag_records", json!(if is_held { 2 } else { 0 }));
     expect(&after, "is_held", json!(is_held));
-    expect(&after, "transactional_id", json!(is_held.then_some("import")));
+    expect(&after, "transactional_id", json!((is_held && !site.is_mirror).then_some("import")));
     complaints
 }

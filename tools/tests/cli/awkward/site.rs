@@ -25,6 +25,8 @@ pub struct Site {
     pub topics: Vec<Topic>,
     pub broker: Broker,
     pub runtime: Runtime,
+    /// A mirror knows no transactional ids.
+    pub is_mirror: bool,
     /// The broker with the repaired replica.
     second: Option<Broker>,
     folder: TempDir,
@@ -115,9 +117,46 @@ impl Site {
         Self::start(self.topics.iter().cloned().map(Topic::restored).collect(), folder, &[])
     }
 
+    /// A new cluster with mirrors of these topics. The damaged topic stops at the damage, and the other topics go on.
+    pub fn mirrored(&self) -> Self {
+        let topics = self.topics.iter().filter(|topic| !topic.has(State::Damaged)).cloned();
+        let mirror = Self::start(topics.collect(), tempfile::tempdir().unwrap(), &[]);
+        let once = format!("migrate --once --from {}", self.broker.address);
+        let ran = mirror.run(&format!("{once} --skip groups"));
+        let ran = ran.failed(1, &["topic broken is not copied"]);
+        assert!(ran.stdout.contains("batch at offset 1 is damaged"), "{ran:?}");
+        // The offsets of groups would wait a minute for the open transaction.
+        mirror.run(&format!("{once} --exclude ledger|broken")).good();
+        mirror.run(&format!("group reset {GROUP} --topic ledger --to-earliest --execute")).good();
+        Self { is_mirror: true, ..mirror }
+    }
+
+    /// Promotes these mirrors, which is possible only after the source has ended its transaction.
+    pub fn promoted(mut self, source: &Self) -> Self {
+        let names: Vec<_> = self.topics.iter().map(|topic| topic.name).collect();
+        let promote =
+            format!("migrate promote {} --yes --from {}", names.join(" "), source.broker.address);
+        until_blocking("the promotion names the transaction", || {
+            let ran =
+                self.run(&format!("{promote} --wait 1s")).failed(1, &["nothing was promoted"]);
+            ran.stderr.contains("open transaction from offset 7")
+        });
+        source.run("transaction abort import --yes").good();
+        self.run(&promote).good();
+        self.topics = self.topics.into_iter().map(Topic::restored).collect();
+        self
+    }
+
     fn start(topics: Vec<Topic>, folder: TempDir, settings: &[String]) -> Self {
         let broker = start_broker(&folder.path().join("first"), settings, None);
-        Self { topics, broker, runtime: Runtime::new().unwrap(), second: None, folder }
+        Self {
+            topics,
+            broker,
+            runtime: Runtime::new().unwrap(),
+            is_mirror: false,
+            second: None,
+            folder,
+        }
     }
 
     /// A restored cluster gets the schemas only from its backup.

@@ -34,10 +34,7 @@ fn wrong_logins_and_missing_rights_are_named() {
     let ran = target.run(&format!("migrate --once {FROM}")).failed(1, &["password"]);
     assert!(!ran.stderr.contains("canary"), "{ran:?}");
 
-    target.write(
-        "keys.jks",
-        include_bytes!("../../../../protocol/tls/tests/keys/files/keytool-rsa.jks"),
-    );
+    target.write("keys.jks", include_bytes!("../../../../protocol/tls/tests/keys/files/real.jks"));
     target.write("jks.properties", "security.protocol=SSL\nssl.keystore.location=keys.jks\n");
     let line = format!("migrate --from {} --from-config jks.properties", source.broker.address);
     target.run(&line).failed(2, &["JKS", "keytool"]);
