@@ -140,6 +140,8 @@ pub fn check_dump(data: &Path) {
         let kind = names.next().unwrap();
         let mut documented: Names = names.map(str::to_owned).collect();
         documented.insert("kind".to_owned());
+        // Only the log of a promoted mirror has a seal.
+        documented.remove("seal");
         let found: Vec<Value> = items.iter().filter(|it| it["kind"] == kind).cloned().collect();
         if !found.is_empty() {
             compare(kind, &found, &documented);
