@@ -39,7 +39,7 @@ impl World {
         for index in 0..self.machines.len() {
             // A restart also moves an armed fault to another machine.
             if self.machines[index].has_failed()
-                || self.machines[index].is_armed_in_vain(&self.partitions)
+                || self.machines[index].is_armed_in_vain(self.written_partitions())
             {
                 let downtime = self.choose_downtime();
                 self.kill(index, downtime);

@@ -527,7 +527,9 @@ impl Process {
             let raises = replicas.mirroring.run(&broker, &replicas.serving.sessions, context);
             // The flusher must see the records that the coordinator has appended.
             replicas.sync(now, context.speed, context.rng);
-            raises.into_iter().for_each(|raise| self.raise_start(raise));
+            for raise in raises {
+                self.raise_start(raise);
+            }
         }
         self.run_tiering(image, context);
         self.stay_unfenced(epoch, image);

@@ -88,7 +88,9 @@ impl World {
         topic.configs.extend(settings.map(|(name, value)| (name.to_owned(), value)));
         self.create_topic(topic, topic_plan.clone())?;
         let mirrors = self.partitions.clone();
-        mirrors.iter().for_each(|at| self.invariants.allow_gaps(*at));
+        for at in &mirrors {
+            self.invariants.allow_gaps(*at);
+        }
         let first = self.invariants.image().partition(mirrors[0]).unwrap();
         let mut neighbours: Vec<_> = first.brokers().collect();
         neighbours.rotate_left(1);
@@ -300,6 +302,11 @@ impl World {
     /// Whether the checks of a mirror need all records of the partition, so that an operator must delete none.
     pub fn is_kept_for_mirror(&self, at: TopicPartition) -> bool {
         self.migration.as_ref().is_some_and(|migration| migration.layout.shard == at)
+    }
+
+    /// The partitions that get records all the time. The shard of a mirror is idle after the promotion.
+    pub fn written_partitions(&self) -> &[TopicPartition] {
+        self.migration.as_ref().map_or(&self.partitions, |migration| &migration.layout.mirrors)
     }
 
     /// Returns what the broker has done for copiers since the last call, and tells the other checks of the deletions.

@@ -182,7 +182,9 @@ impl SourceLog {
         };
         let dropped = self.records().iter().filter(|it| it.offset < end && !is_kept(it));
         let dropped: Vec<i64> = dropped.map(|record| record.offset).collect();
-        dropped.iter().for_each(|offset| self.remove(*offset));
+        for offset in &dropped {
+            self.remove(*offset);
+        }
         let batches = std::mem::take(&mut self.batches);
         let data = batches.iter().map(|it| it.header).filter(|it| !it.attributes.is_control());
         let newest: BTreeMap<_, _> = data.map(|it| (it.producer, it.base_offset)).collect();
