@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use thalweg_protocol::mirror::{MIRROR_END_EPOCH, MIRROR_FIRST_EPOCH};
+
 use super::topic::{DURABILITY, TOPIC_KEYS, TopicConfig, TopicKey};
 use super::topic_entries::TopicOverrides;
 use super::topic_extras::{EXTRA_KEYS, ExtraKey, FLUSH_MESSAGES};
@@ -66,8 +68,13 @@ impl TopicSources {
 
     /// Like [`describe`](Self::describe), with all settings that Kafka 4 lists. The topic's own values are as they were
     /// written, because tools compare them with their files.
+    ///
+    /// Leaves out the epochs of a mirror, which stay after its promotion. Tools would try to reset them, or to copy them to Kafka.
     pub fn describe_for_kafka(&self) -> Vec<DescribedSetting> {
-        let is_listed = |key: &ExtraKey| key.default.is_some() || self.own.contains_key(key.name);
+        let is_listed = |key: &ExtraKey| {
+            let is_epoch = matches!(key.name, MIRROR_END_EPOCH | MIRROR_FIRST_EPOCH);
+            key.default.is_some() || (self.own.contains_key(key.name) && !is_epoch)
+        };
         self.describe_with(is_listed, &self.own)
     }
 

@@ -299,6 +299,14 @@ fn settings_that_only_kafka_has() {
 }
 
 #[test]
+fn promoted_mirror_is_an_ordinary_topic_for_kafkas_tools() {
+    let own = overrides(&[("mirror.first.epoch", "7"), ("mirror.end.epoch", "8")]);
+    let sources = TopicSources { own, ..TopicSources::default() };
+    assert!(sources.describe_for_kafka().iter().all(|it| it.source == SettingSource::Default));
+    assert_eq!(sources.describe().iter().filter(|it| it.source == SettingSource::Topic).count(), 2);
+}
+
+#[test]
 fn all_described_defaults_can_be_set_together() {
     let described = TopicSources::default().describe_for_kafka();
     let all: Vec<_> = described.iter().map(|it| (it.key, it.value.as_str())).collect();
