@@ -27,7 +27,9 @@ use thalweg_protocol::native::{
     EpochEnd, LeaderEpochPartition, LeaderEpochRequest, LeaderEpochTopic, MetadataRequest,
     OffsetQuery, TopicMetadata, TopicResult,
 };
-use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicName};
+use thalweg_protocol::{
+    ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName,
+};
 
 pub use access::{AlteredAccess, BrokerSecurity};
 pub use backup::{BatchPosition, StoredBatches};
@@ -294,22 +296,35 @@ impl Admin {
         partition: impl Into<Partition>,
         before: impl Into<Offset>,
     ) -> Result<Offset, AdminError> {
-        let (topic, partition) = (name(topic)?, partition.into().0);
-        let before = before.into();
+        self.delete_below(&name(topic)?, None, partition.into().0, before.into()).await
+    }
+
+    /// With an id, it deletes only in that topic, and does not wait for the topic to appear.
+    async fn delete_below(
+        &self,
+        topic: &TopicName,
+        id: Option<TopicId>,
+        partition: PartitionIndex,
+        before: Offset,
+    ) -> Result<Offset, AdminError> {
         let operation =
             format!("delete records below {before} in partition {partition} of topic {topic}");
         let make = |topic: &Topic, _| DeleteRecordsRequest {
             topics: vec![DeleteRecordsTopic {
-                topic: topic.id,
+                topic: id.unwrap_or(topic.id),
                 partitions: vec![DeleteRecordsPartition { partition, before }],
             }],
         };
-        self.router
-            .ask_leader(&operation, &topic, partition, make, |answer| {
-                let deleted = only(only(answer.topics)?.partitions)?;
-                deleted.error.map_or(Ok(deleted.log_start), Err)
-            })
-            .await
+        let asked = self.router.ask_leader(&operation, topic, partition, make, |answer| {
+            let deleted = only(only(answer.topics)?.partitions)?;
+            match deleted.error {
+                Some(error) if id.is_some() && error.code == ErrorCode::UnknownTopic => {
+                    Ok(Err(error))
+                }
+                error => error.map_or(Ok(Ok(deleted.log_start)), Err),
+            }
+        });
+        asked.await?.map_err(|error| refused(&operation, error))
     }
 
     /// Requests a compaction run for a partition. Returns the current state at once; the run

@@ -215,6 +215,18 @@ impl Admin {
         places.into_iter().map(|place| (place, Err(MirrorError::Failed(error.clone())))).collect()
     }
 
+    /// Like [`Self::delete_records`], but only in the topic with this id. A copier may stall until
+    /// another topic has the mirror's name.
+    pub async fn delete_mirrored(
+        &self,
+        topic: &TopicName,
+        topic_id: TopicId,
+        partition: PartitionIndex,
+        before: Offset,
+    ) -> Result<Offset, AdminError> {
+        self.delete_below(topic, Some(topic_id), partition, before).await
+    }
+
     /// Turns mirrors into topics that accept writes, and aborts their open transactions. Does not ask
     /// whether they have all records of their sources. Needs the right to alter the cluster.
     ///

@@ -155,6 +155,20 @@ async fn epoch_of_the_source_is_no_truncation() {
 }
 
 #[tokio::test]
+async fn late_deletion_spares_the_next_topic_of_the_name() {
+    let (_fixture, former) = start().await;
+    let (admin, empty) = (former.client.admin(), &former.empty);
+    within(admin.delete_topic("t")).await.unwrap();
+    let next = Copier::create(former.client.clone(), mirror()).await;
+    next.copy(0, &[record(0, "a")]).await;
+    let delete =
+        |id| within(admin.delete_mirrored(&empty.topic, id, empty.partition, Offset::new(1)));
+    assert_eq!(delete(empty.topic_id).await.unwrap_err().code(), Some(ErrorCode::UnknownTopic));
+    assert_eq!(next.ends().await.log_start, Offset::ZERO);
+    assert_eq!(delete(next.empty.topic_id).await.unwrap(), Offset::new(1));
+}
+
+#[tokio::test]
 async fn settings_cannot_end_a_mirror() {
     let (_fixture, copier) = start().await;
     let refusal =

@@ -72,7 +72,7 @@ pub(super) async fn single(
             })
         }
         Single::Delete(before) => {
-            let deleted = admin.delete_records(name.as_str(), partition, before).await;
+            let deleted = admin.delete_mirrored(&name, topic, partition, before).await;
             deleted.map(|_| Outcome::Answered(TargetAnswer::Deleted))
         }
     };
