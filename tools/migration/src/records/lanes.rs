@@ -9,7 +9,7 @@ use thalweg_protocol::{BrokerId, Offset};
 use tokio::time::Instant;
 
 use super::budget::{BUDGET_BYTES, Budget};
-use crate::mirrors::Slot;
+use crate::mirrors::{Mirrors, Slot};
 use crate::plan::FetchId;
 use crate::source::{Fetch, FetchPosition, Fetched, Fetcher, Source, SourceError};
 
@@ -50,6 +50,15 @@ pub(super) struct Lane {
     pub(super) is_hurried: bool,
     bytes_max: usize,
     used_at: Instant,
+}
+
+impl Lane {
+    /// Leaves out planners that were replaced while they waited. Otherwise a fetch could name a
+    /// partition twice, and the new planner would take the batches of another offset for a gap.
+    fn take_waiting(&mut self, mirrors: &mut Mirrors) -> BTreeMap<Slot, (FetchId, FetchPosition)> {
+        self.waiting.retain(|slot, _| mirrors.get(*slot).is_some());
+        std::mem::take(&mut self.waiting)
+    }
 }
 
 /// A fetch that has ended.
@@ -97,7 +106,10 @@ impl Lanes {
     }
 
     /// A fetch for each free lane with waiting partitions.
-    pub(super) fn begin(&mut self) -> Vec<impl Future<Output = Returned> + Send + use<>> {
+    pub(super) fn begin(
+        &mut self,
+        mirrors: &mut Mirrors,
+    ) -> Vec<impl Future<Output = Returned> + Send + use<>> {
         self.open.retain(|_, lane| {
             lane.fetcher.is_none() || !lane.waiting.is_empty() || lane.used_at.elapsed() < UNUSED
         });
@@ -115,7 +127,7 @@ impl Lanes {
                 (false, true) => SHORT_WAIT,
                 (false, false) => BUSY_WAIT,
             };
-            let waiting = std::mem::take(&mut lane.waiting).into_iter();
+            let waiting = lane.take_waiting(mirrors).into_iter();
             let (asked, partitions) = waiting
                 .map(|(slot, (id, position))| ((slot, id, position.offset), position))
                 .unzip();
@@ -172,4 +184,51 @@ async fn fetch(
     let bytes = parts.iter().map(|part| part.len()).sum();
     reservation.tie_to(parts);
     Returned { key, fetcher, asked, result, bytes, took: began_at.elapsed() }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_operations::migration::Reported;
+    use thalweg_protocol::{TimestampMs, TopicId, TopicName};
+
+    use super::*;
+    use crate::inventory::Origin;
+    use crate::mirrors::MirrorPartition;
+    use crate::plan::{MirrorState, TargetAnswer};
+
+    /// Replaces all mirrors by an empty mirror of `orders`, and returns its first fetch.
+    fn replace(mirrors: &mut Mirrors) -> (Slot, (FetchId, FetchPosition)) {
+        let (now, origin, offset) = (TimestampMs::new(1), Origin::parse("source"), Offset::ZERO);
+        let mut partition = MirrorPartition::new(now, &origin, Reported::default());
+        let empty = MirrorState {
+            log_start: offset,
+            high_watermark: offset,
+            last_stable: offset,
+            is_full: false,
+        };
+        partition.planner.poll_target(now).unwrap();
+        partition.planner.target_answered(now, TargetAnswer::Appended(empty));
+        let (id, _) = partition.planner.poll_source(now).unwrap();
+        mirrors.by_id.clear();
+        let mirror = mirrors.adopt(TopicName::new("orders").unwrap(), TopicId::random(), origin);
+        mirror.partitions.push(partition);
+        let (slot, topic) = (mirror.head.slot(0), "orders".to_owned());
+        let partition = slot.at.partition;
+        (slot, (id, FetchPosition { topic, topic_id: None, partition, leader_epoch: None, offset }))
+    }
+
+    #[test]
+    fn fetch_leaves_out_a_replaced_mirror() {
+        let mut mirrors = Mirrors::default();
+        let (former, next) = (replace(&mut mirrors), replace(&mut mirrors));
+        let mut lane = Lane {
+            fetcher: None,
+            waiting: [former, next.clone()].into(),
+            joining: BTreeSet::new(),
+            is_hurried: false,
+            bytes_max: SMALL_BYTES,
+            used_at: Instant::now(),
+        };
+        assert_eq!(lane.take_waiting(&mut mirrors), BTreeMap::from([next]));
+    }
 }

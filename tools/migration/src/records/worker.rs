@@ -94,7 +94,7 @@ impl Worker {
                 self.poll(slot, head, partition, now);
             }
         }
-        self.send();
+        self.send(mirrors);
     }
 
     fn handle(&mut self, mirrors: &mut Mirrors, event: Event, now: TimestampMs) {
@@ -177,12 +177,12 @@ impl Worker {
         self.tasks.spawn(async { Event::Target(asked.await) });
     }
 
-    fn send(&mut self) {
+    fn send(&mut self, mirrors: &mut Mirrors) {
         for appends in std::mem::take(&mut self.appends).into_values() {
             let appended = target::append(self.context.admin.clone(), appends);
             self.tasks.spawn(async { Event::Target(appended.await) });
         }
-        for fetch in self.lanes.begin() {
+        for fetch in self.lanes.begin(mirrors) {
             self.tasks.spawn(async { Event::Fetched(Box::new(fetch.await)) });
         }
         if self.bounds.is_empty() {
