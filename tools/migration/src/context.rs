@@ -20,7 +20,7 @@ pub(crate) struct Context {
     pub(crate) admin: Admin,
     pub(crate) source: Source,
     pub(crate) options: CopyOptions,
-    /// The topics to promote, if the copier runs only for that. It then leaves topics and settings alone.
+    /// The topics to promote, if the copier runs only for that. It then creates no mirror.
     pub(crate) promoting: Option<Vec<String>>,
     pub(crate) notes: Notes,
     pub(crate) mirrors: Mutex<Mirrors>,
@@ -54,6 +54,10 @@ impl Figures {
 }
 
 impl Context {
+    pub(crate) fn promotes(&self, topic: &str) -> bool {
+        self.promoting.iter().flatten().any(|name| name == topic)
+    }
+
     /// Counts an error of the source, and ends the copier if the source is another cluster now.
     pub(crate) fn source_failed(&self, error: &SourceError) -> Failure {
         self.figures.source_errors.fetch_add(1, Ordering::Relaxed);

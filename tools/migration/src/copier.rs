@@ -146,7 +146,7 @@ impl Copier {
         .await
     }
 
-    /// A promotion needs only new partitions, and no settings.
+    /// A promotion needs no whole round, because each round visits its topics.
     pub(crate) async fn run_topics(&self) -> Result<(), Failure> {
         self.topics.lock().await.run(self.context.promoting.is_none()).await
     }
@@ -246,7 +246,7 @@ async fn repeat_topics(
             context.notes.trouble("copy topics and settings", &failure.into_text());
             continue;
         }
-        if topics.inventory.has_promoted() && access.take().is_some() {
+        if topics.inventory.has_promoted(&context.options.scope) && access.take().is_some() {
             context.notes.warn(ACCESS_ENDED);
         }
         let applied = match (&mut access, rules) {

@@ -160,9 +160,14 @@ impl Inventory {
         self.targets.keys().any(|name| matches!(self.action(name), Action::Follow(_)))
     }
 
-    /// Whether the cut-over of the source has begun.
-    pub(crate) fn has_promoted(&self) -> bool {
-        self.sources.keys().any(|name| self.action(name) == Action::Promoted)
+    /// Whether the cut-over of the source has begun. A promoted topic does not name its source, and
+    /// the source may have deleted or hidden that topic by now.
+    pub(crate) fn has_promoted(&self, scope: &Scope) -> bool {
+        let is_copied =
+            |(_, it): &(String, Action)| matches!(it, Action::Create | Action::Follow(_));
+        let is_promoted = |name: &String| self.action(name) == Action::Promoted;
+        self.sources.keys().any(is_promoted)
+            || (self.targets.keys().any(is_promoted) && !self.actions(scope).iter().any(is_copied))
     }
 
     /// Fails if the ids in copied records would name the schemas of another registry.

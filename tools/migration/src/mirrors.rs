@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use thalweg_operations::migration::{CopyState, MirrorStatus, Report, Reported};
+use thalweg_operations::values;
 use thalweg_protocol::{
     BrokerId, Offset, PartitionIndex, TimestampMs, TopicId, TopicName, TopicPartition,
 };
@@ -51,6 +52,8 @@ pub(crate) struct Head {
     pub(crate) source_id: Option<TopicId>,
     pub(crate) halt: Option<Halt>,
     pub(crate) limits: Limits,
+    /// The partitions of the source that the last round could not add.
+    pub(crate) missing_partitions: usize,
     generation: u64,
 }
 
@@ -179,6 +182,8 @@ impl MirrorPartition {
             CopyState::Gone | CopyState::Recreated => text,
             _ => format!("partition {index}: {text}").chars().take(PROBLEM_CHARS_MAX).collect(),
         });
+        let lack = head.lack().filter(|_| !state.is_stopped());
+        let (state, problem) = lack.map_or((state, problem), |it| (CopyState::Refused, Some(it)));
         self.groups_in_both.retain(|_, at| now.since(*at) < IN_BOTH_MS);
         let behind_ms = now.since(progress.caught_up_at.unwrap_or(self.behind_since)).max(0);
         let mut report = Report {
@@ -205,6 +210,17 @@ impl MirrorPartition {
 }
 
 impl Head {
+    /// The problem of a mirror that has fewer partitions than its source, with the next step.
+    pub(crate) fn lack(&self) -> Option<String> {
+        (self.missing_partitions > 0).then(|| {
+            format!(
+                "the mirror lacks {} of the source; the copier's warning says why the target \
+                 refuses more",
+                values::count(self.missing_partitions, "partition")
+            )
+        })
+    }
+
     pub(crate) fn slot(&self, index: usize) -> Slot {
         Slot { at: TopicPartition::new(self.id, partition(index)), generation: self.generation }
     }
@@ -264,7 +280,16 @@ impl Mirrors {
     pub(crate) fn adopt(&mut self, name: TopicName, id: TopicId, origin: Origin) -> &mut Mirror {
         self.generations += 1;
         let (generation, source_id, limits) = (self.generations, origin.topic, Limits::default());
-        let head = Head { name, id, origin, source_id, halt: None, limits, generation };
+        let head = Head {
+            name,
+            id,
+            origin,
+            source_id,
+            halt: None,
+            limits,
+            missing_partitions: 0,
+            generation,
+        };
         self.by_id.entry(id).or_insert(Mirror { head, partitions: Vec::new() })
     }
 

@@ -125,18 +125,12 @@ pub async fn promote(
     copier.stop().await?;
     let mut promoted = Promoted { groups, ..make_writable(admin, mirrors).await? };
     let now = source.offsets(&partitions, Boundary::End).await;
-    for (((topic, _), before), now) in partitions.iter().zip(ends).zip(now) {
-        match now {
-            Ok(now) if now == before => {}
-            Ok(_) => return Ok(Promoted { loss: Some(has_grown(topic)), ..promoted }),
-            Err(error) => {
-                promoted
-                    .warnings
-                    .push(format!("topic {topic} may have grown in the source: {error}"));
-                break;
-            }
-        }
-    }
+    let compared = || partitions.iter().map(|(topic, _)| topic).zip(ends.iter().zip(&now));
+    let grown = compared().find(|(_, (before, now))| now.as_ref().is_ok_and(|now| now != *before));
+    promoted.loss = grown.map(|(topic, _)| has_grown(topic));
+    promoted.warnings.extend(compared().find_map(|(topic, (_, now))| {
+        Some(format!("topic {topic} may have grown in the source: {}", now.as_ref().err()?))
+    }));
     Ok(promoted)
 }
 
@@ -204,7 +198,7 @@ impl Waiting<'_> {
                 PromotionStep::CommitGroups => {
                     "the offsets of groups wait until all mirrors have caught up"
                         .clone_into(&mut self.reason);
-                    // The source may have new partitions.
+                    // The source may have new partitions, or a longer retention.
                     let committed = async {
                         self.copier.run_topics().await?;
                         round.run(demand).await
@@ -247,6 +241,9 @@ async fn read(context: &Context, topics: &[String]) -> Result<Result<Partitions,
             let mirror = mirrors.by_id.values().find(|it| it.head.name.as_str() == topic);
             let mirror =
                 mirror.ok_or_else(|| refuse(topic, "it is no mirror of this source any more"))?;
+            if let Some(lack) = mirror.head.lack() {
+                return Err(refuse(topic, &lack));
+            }
             for (index, partition) in mirror.partitions.iter().enumerate() {
                 let stop = partition.stop(&mirror.head, now).map(|(_, text)| text);
                 if let Some(text) = stop.or_else(|| partition.difference.clone()) {

@@ -94,6 +94,19 @@ impl Settings {
         differing.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
+    /// The changes without which the promoted topic would delete records that the source keeps.
+    pub(crate) fn longer_retention(&self, mirror: &DescribedTopic) -> Vec<(String, String)> {
+        // A negative number is no limit.
+        let limit = |text: &str| text.parse().unwrap_or(u64::MAX);
+        let mut changes = self.changes(mirror);
+        changes.retain(|(name, theirs)| match (name.as_str(), setting(mirror, name)) {
+            ("retention.ms" | "retention.bytes", Some(ours)) => limit(theirs) > limit(ours),
+            (CLEANUP_POLICY, Some(ours)) => ours.contains("delete") && !theirs.contains("delete"),
+            _ => false,
+        });
+        changes
+    }
+
     pub(crate) fn warning(&self, topic: &str) -> Option<String> {
         (!self.left_out.is_empty()).then(|| {
             format!(
@@ -160,7 +173,7 @@ mod tests {
         ];
         let settings = settings("orders", &source, &[]);
         let expected =
-            ["cleanup.policy=compact,delete", "delete.retention.ms=5", "retention.ms=1000"];
+            ["cleanup.policy=delete,compact", "delete.retention.ms=5", "retention.ms=1000"];
         assert_eq!(created(&settings), expected);
         assert_eq!((settings.tombstone_retention_ms, settings.warning("orders")), (Some(5), None));
     }

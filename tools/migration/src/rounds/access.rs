@@ -16,7 +16,7 @@ const CHANGES_MAX: usize = 500;
 
 /// Whether a copier that starts now adds the source's ACLs and quotas.
 pub(crate) fn adds_access(inventory: &Inventory, options: &CopyOptions) -> bool {
-    !inventory.has_promoted() && (options.follows_access || !inventory.has_mirrors())
+    !inventory.has_promoted(&options.scope) && (options.follows_access || !inventory.has_mirrors())
 }
 
 /// The source's rules as they were last applied.

@@ -292,13 +292,15 @@ impl<'a> Pass<'a> {
             if matches!(result, Err(MirrorError::NotMirror)) {
                 mirrors.halt(at.topic, Halt::Promoted);
             }
-            let is_running = mirrors
+            let running = mirrors
                 .at(at)
-                .is_some_and(|(head, it)| head.halt.is_none() && it.stop(head, now).is_none());
-            match result {
-                _ if !is_running => round.forget(at),
-                Ok(ends) => round.confirmed(at, mirror_state(ends, None)),
-                Err(error) => self.context.notes.trouble("ask the target's mirrors", &error),
+                .filter(|(head, it)| head.halt.is_none() && it.stop(head, now).is_none());
+            match (running.map(|(_, it)| it.planner.is_confirmed()), result) {
+                (None, _) => round.forget(at),
+                (_, Err(error)) => self.context.notes.trouble("ask the target's mirrors", &error),
+                (Some(true), Ok(ends)) => round.confirmed(at, mirror_state(ends, None)),
+                // Until the overlap is compared, the source's offsets may be those of other records.
+                (Some(false), Ok(_)) => {}
             }
         }
     }

@@ -47,11 +47,11 @@ fn due(context: &Context) -> Vec<Slot> {
     let (mut mirrors, now, mut due) = (context.mirrors.locked(), wall_clock(), Vec::new());
     let compacted = mirrors.current().filter(|it| it.head.limits.tombstone_retention_ms.is_some());
     for mirror in compacted {
-        let is_promoted =
-            |names: &Vec<String>| names.iter().any(|it| it == mirror.head.name.as_str());
         for (index, partition) in mirror.partitions.iter().enumerate() {
             let has_turn = match &context.promoting {
-                Some(names) => is_promoted(names) && partition.difference.is_none(),
+                Some(_) => {
+                    context.promotes(mirror.head.name.as_str()) && partition.difference.is_none()
+                }
                 None => partition.compared_at.is_none_or(|at| now.since(at).abs() >= INTERVAL_MS),
             };
             if has_turn && partition.planner.progress(now).is_unverified {

@@ -110,6 +110,7 @@ impl TopicRound {
                     Some(it) if it.head.halt.is_none() && it.partitions.len() < count => {
                         due.push(name);
                     }
+                    Some(_) if self.context.promotes(&name) => due.push(name),
                     Some(_) => unchanged.push(name),
                     None => {
                         has_strangers = true;
@@ -245,12 +246,17 @@ impl Visit<'_> {
             mirrors.locked().by_id.get(&topic.id).map_or((false, self.is_new), |it| {
                 (it.head.halt.is_some(), it.partitions.iter().all(|it| it.planner.is_confirmed()))
             });
-        let settings = settings.filter(|_| promoting.is_none());
-        if let Some(warning) = settings.and_then(|it| it.warning(self.name)) {
-            notes.warn(&warning);
-        }
-        let changes =
-            settings.filter(|_| is_confirmed).map(|it| it.changes(topic)).unwrap_or_default();
+        let changes = match settings {
+            Some(settings) if promoting.is_none() => {
+                if let Some(warning) = settings.warning(self.name) {
+                    notes.warn(&warning);
+                }
+                settings.changes(topic)
+            }
+            Some(settings) if self.context.promotes(self.name) => settings.longer_retention(topic),
+            _ => Vec::new(),
+        };
+        let changes = if is_confirmed { changes } else { Vec::new() };
         let has_grown = source.partitions.len() > topic.partitions.len();
         if is_halted
             || (changes.is_empty() && !has_grown)
@@ -262,6 +268,11 @@ impl Visit<'_> {
         if has_grown {
             let count = partition(source.partitions.len()).get();
             self.report(admin.alter_topic(alter().partitions(count)).await, "the new partitions")?;
+        }
+        for (key, value) in changes.iter().filter(|_| promoting.is_some()) {
+            notes.warn(&format!(
+                "topic {name} gets the source's {key}={value}, which keeps more records"
+            ));
         }
         let all = changes.iter().fold(alter(), |all, (key, value)| all.set(key, value));
         if !changes.is_empty() && admin.alter_topic(all).await.is_err() {
@@ -313,6 +324,8 @@ impl Visit<'_> {
         let mirror = mirrors.adopt(name, topic.id, origin.clone());
         let same = self.source.filter(|it| !origin.excludes(it));
         let count = same.map_or(usize::MAX, |it| it.partitions.len());
+        mirror.head.missing_partitions =
+            same.map_or(0, |it| it.partitions.len().saturating_sub(topic.partitions.len()));
         let is_fresh = mirror.partitions.is_empty();
         for described in topic.partitions.iter().take(count).skip(mirror.partitions.len()) {
             let earlier = self.reports.get(&(topic.id, described.partition)).cloned();
