@@ -12,6 +12,9 @@ use crate::settings::Level;
 use crate::sources;
 use crate::submitted::Submitted;
 
+/// The most text that a transitive check parses. All other registrations wait for it.
+const EARLIER_BYTES_MAX: usize = 64 * 1024 * 1024;
+
 /// Tells whether a schema is compatible with one version, or with all that count.
 pub(crate) fn check(request: &Request<'_>, wanted: Option<Wanted>) -> Result<Response, Error> {
     let submitted = Submitted::read(request)?;
@@ -45,8 +48,16 @@ pub(crate) fn require_compatible(request: &Request<'_>, new: &Definition) -> Res
 
 /// The problems with the newest version that has any.
 fn problems(request: &Request<'_>, new: &Definition, level: Level) -> Vec<String> {
-    let earlier = request.versions(Visible::Live).rev().take(level.versions());
-    let mut each = earlier.map(|version| problems_with(request, new, level, version));
+    let earlier = || request.versions(Visible::Live).rev().take(level.versions());
+    let mut sizes = earlier().map(|version| sources::bytes(request.registry, version));
+    if sizes.try_fold(EARLIER_BYTES_MAX, usize::checked_sub).is_none() {
+        let reason = format!(
+            "the earlier versions with their references have more than {EARLIER_BYTES_MAX} bytes, so delete some, or choose a \
+             level that is not transitive"
+        );
+        return vec![Finding::undecided(".", reason).to_string()];
+    }
+    let mut each = earlier().map(|version| problems_with(request, new, level, version));
     each.find(|problems| !problems.is_empty()).unwrap_or_default()
 }
 

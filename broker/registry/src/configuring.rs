@@ -12,6 +12,8 @@ use crate::schema::Object;
 use crate::settings::{Config, Level, Mode, ModeValue, named};
 use crate::subject::Subject;
 
+const BODY_BYTES_MAX: usize = 64 * 1024;
+
 /// Settings of Confluent's registry that would change which schemas are admitted or stored. Ignoring them would mislead.
 const UNSUPPORTED: [&str; 8] = [
     "compatibilityGroup",
@@ -69,7 +71,7 @@ pub(crate) fn config(request: &Request<'_>, action: Action) -> Result<Decision, 
 /// Changes the settings that the body has, and keeps the others. An empty alias removes the alias.
 fn set_config(request: &Request<'_>) -> Result<Decision, Error> {
     let scope = &request.subject;
-    let body: ConfigBody = request.parse_body(Code::InvalidLevel)?;
+    let body: ConfigBody = request.parse_body(Code::InvalidLevel, BODY_BYTES_MAX)?;
     if let Some(name) =
         UNSUPPORTED.iter().find(|name| body.others.get(**name).is_some_and(is_given))
     {
@@ -129,7 +131,8 @@ pub(crate) fn mode(request: &Request<'_>, action: Action) -> Result<Decision, Er
 
 fn set_mode(request: &Request<'_>) -> Result<Decision, Error> {
     let (registry, scope) = (request.registry, &request.subject);
-    let name = request.parse_body::<ModeBody>(Code::InvalidMode)?.mode.unwrap_or_default();
+    let name =
+        request.parse_body::<ModeBody>(Code::InvalidMode, BODY_BYTES_MAX)?.mode.unwrap_or_default();
     let mode: Mode = named(&name).ok_or_else(|| {
         let name = quoted(&name);
         Code::InvalidMode

@@ -50,6 +50,11 @@ pub(crate) fn guid_of(content: &Content) -> Uuid {
     Uuid::from_bytes(hash.finalize().into())
 }
 
+/// The substitute for a guid that another schema has.
+pub(crate) fn next_guid(taken: Uuid) -> Uuid {
+    Uuid::from_bytes(Md5::digest(taken.as_bytes()).into())
+}
+
 /// Clients keep these maps and sets sorted.
 fn add(hash: &mut Md5, value: &Value) {
     match value {

@@ -218,12 +218,12 @@ pub(crate) fn version(
 pub(crate) fn latest_with_metadata(request: &Request<'_>) -> Result<Response, Error> {
     let visible = request.query.visible();
     request.latest(visible)?;
+    let wanted: Vec<_> = request.query.all("key").zip(request.query.all("value")).collect();
     let has_all = |version: &&Version| {
         let properties =
             version.schema.content.metadata.as_ref().and_then(|it| it.get("properties"));
         let property = |key: &str| properties.and_then(|it| it.get(key)).and_then(Value::as_str);
-        let mut wanted = request.query.all("key").zip(request.query.all("value"));
-        wanted.all(|(key, value)| property(key) == Some(value))
+        wanted.iter().all(|&(key, value)| property(key) == Some(value))
     };
     show(
         request,

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use thalweg_protocol::access::Operation;
+use uuid::Uuid;
 
 use crate::compatibility::require_compatible;
-use crate::guid::guid_of;
+use crate::guid::{guid_of, next_guid};
 use crate::query::Visible;
 use crate::reading::show;
 use crate::record::{Key, Record};
 use crate::request::{Decision, Request};
 use crate::response::{Code, Error};
-use crate::schema::{Schema, Version};
+use crate::schema::{Content, Schema, Version};
 use crate::settings::Mode;
 use crate::subject::VersionKey;
 use crate::submitted::Submitted;
@@ -67,7 +68,7 @@ fn add(request: &Request<'_>, mut submitted: Submitted<'_>) -> Result<Decision, 
             Code::NotPermitted
                 .because(format!("the context of {subject} has no ids left; use another"))
         })?;
-        (id, new_schema(&submitted)?)
+        (id, new_schema(request, &submitted)?)
     };
     store(request, &Version { key, id, schema, is_deleted: false }, "register")
 }
@@ -99,7 +100,8 @@ fn import(request: &Request<'_>, mut submitted: Submitted<'_>, id: i32) -> Resul
         }
         return show(request, existing).map(Decision::from);
     }
-    let schema = holder.map_or_else(|| new_schema(&submitted), |it| Ok(Arc::clone(&it.schema)))?;
+    let schema =
+        holder.map_or_else(|| new_schema(request, &submitted), |it| Ok(Arc::clone(&it.schema)))?;
     let namesake = registry.with_guid(schema.guid).next();
     if namesake.is_some_and(|it| it.schema.content.text != schema.content.text)
         && submitted.find_in(namesake.into_iter())?.is_none()
@@ -111,10 +113,22 @@ fn import(request: &Request<'_>, mut submitted: Submitted<'_>, id: i32) -> Resul
     store(request, &Version { key, id, schema, is_deleted: false }, "import")
 }
 
-fn new_schema(submitted: &Submitted<'_>) -> Result<Arc<Schema>, Error> {
+fn new_schema(request: &Request<'_>, submitted: &Submitted<'_>) -> Result<Arc<Schema>, Error> {
     let content = submitted.to_stored()?;
-    let guid = submitted.guid.unwrap_or_else(|| guid_of(&content));
+    let guid = submitted.guid.unwrap_or_else(|| free_guid(request, &content));
     Ok(Schema::new(content, guid))
+}
+
+/// Different schemas can have the same hash: it leaves out the format, the context of references, and the borders between the
+/// parts of a contract.
+fn free_guid(request: &Request<'_>, content: &Content) -> Uuid {
+    let targets = || content.references.iter().map(|it| it.target(request.subject.context()));
+    let is_other = |it: &Version| it.schema.content != *content || !it.targets().eq(targets());
+    let mut guid = guid_of(content);
+    while request.registry.with_guid(guid).next().is_some_and(is_other) {
+        guid = next_guid(guid);
+    }
+    guid
 }
 
 /// Soft-deleted versions keep their numbers.

@@ -1,6 +1,6 @@
 //! One call with all that its handler may ask, and the checks that the handlers share.
 
-use serde::de::DeserializeOwned;
+use serde::Deserialize;
 use thalweg_protocol::access::Operation;
 use thalweg_protocol::{ClusterId, LeaderEpoch, Offset, TopicId};
 use thalweg_schema_formats::cause;
@@ -15,9 +15,6 @@ use crate::schema::Version;
 use crate::settings::Mode;
 use crate::state::Registry;
 use crate::subject::{Subject, VersionKey};
-
-/// Enough for the largest schema with each byte escaped.
-const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The facts about the log and the broker at the time of a call.
 #[derive(Clone, Copy, Debug)]
@@ -60,10 +57,14 @@ impl From<Response> for Decision {
 
 impl<'a> Request<'a> {
     /// Parses the body. `code` is for an object whose fields do not fit.
-    pub(crate) fn parse_body<T: DeserializeOwned>(&self, code: Code) -> Result<T, Error> {
+    pub(crate) fn parse_body<T: Deserialize<'a>>(
+        &self,
+        code: Code,
+        bytes_max: usize,
+    ) -> Result<T, Error> {
         let bytes = self.body.len();
-        if bytes > BODY_BYTES_MAX {
-            let message = format!("the body has {bytes} bytes; the limit is {BODY_BYTES_MAX}");
+        if bytes > bytes_max {
+            let message = format!("the body has {bytes} bytes; the limit is {bytes_max}");
             return Err(Code::TooLarge.because(message));
         }
         // Serde would also fill the fields of a struct from an array.

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use thalweg_schema_formats::{Identity, SchemaFormat};
 use uuid::Uuid;
 
-use crate::response::{quoted, to_json};
+use crate::response::quoted;
 use crate::subject::{Subject, VersionKey};
 
 /// The metadata or the rules of a data contract. Only clients interpret them.
@@ -19,8 +19,9 @@ const VERSION_OVERHEAD_BYTES: usize = 640;
 /// The same for a reference.
 const REFERENCE_OVERHEAD_BYTES: usize = 192;
 
-/// The factor by which parsed JSON is usually larger than its text.
-const PARSED_JSON_FACTOR: usize = 16;
+/// The same for a parsed object, and for each of its members or of an array's items.
+const OBJECT_OVERHEAD_BYTES: usize = 640;
+const VALUE_OVERHEAD_BYTES: usize = 96;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reference {
@@ -136,9 +137,23 @@ impl Version {
         let references = references.iter();
         let references =
             references.map(|it| REFERENCE_OVERHEAD_BYTES + it.name.len() + 2 * it.subject.len());
-        let contract =
-            metadata.iter().chain(rules).map(|it| PARSED_JSON_FACTOR * to_json(it).len());
+        let contract = metadata.iter().chain(rules).map(object_bytes);
         let parts: usize = references.chain(contract).sum();
         VERSION_OVERHEAD_BYTES + self.key.subject.as_str().len() + text.len() + parts
     }
+}
+
+fn object_bytes(object: &Object) -> usize {
+    let members = object.iter().map(|(name, value)| name.len() + value_bytes(value));
+    OBJECT_OVERHEAD_BYTES + members.sum::<usize>()
+}
+
+fn value_bytes(value: &Value) -> usize {
+    let inner = match value {
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(value_bytes).sum(),
+        Value::Object(object) => object_bytes(object),
+        _ => 0,
+    };
+    VALUE_OVERHEAD_BYTES + inner
 }

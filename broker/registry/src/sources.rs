@@ -28,6 +28,12 @@ pub(crate) fn identity(registry: &Registry, version: &Version) -> Option<Identit
     *schema.identity.get_or_init(|| parse_source(&source).ok().map(|it| it.identity()))
 }
 
+/// The size of the texts that are parsed for a version. Without its references, it counts as the largest source.
+pub(crate) fn bytes(registry: &Registry, version: &Version) -> usize {
+    let source = source(registry, version.context(), &version.schema.content);
+    source.map_or(SOURCE_BYTES_MAX, |it| it.bytes())
+}
+
 fn parse_source(source: &Source) -> Result<Definition, Error> {
     source.check_size().map_err(|problem| Code::TooLarge.because(problem))?;
     Definition::parse(source).map_err(|problem| {

@@ -2,7 +2,9 @@
 
 use std::cell::OnceCell;
 
+use serde::Deserialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
 use thalweg_protocol::access::Operation;
 use thalweg_schema_formats::{Definition, IMPORTS_MAX};
 use uuid::Uuid;
@@ -15,6 +17,21 @@ use crate::sources;
 
 /// The version of a reference that stands for the newest.
 const LATEST: i32 = -1;
+
+/// Enough for the largest schema with each byte escaped.
+const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
+
+/// The limit for the metadata, and for the rules. Parsed JSON can take a hundred times the memory of its text.
+const CONTRACT_BYTES_MAX: usize = 256 * 1024;
+
+/// The texts of a data contract, which are measured before they are parsed.
+#[derive(Deserialize)]
+struct Contract<'a> {
+    #[serde(borrow)]
+    metadata: Option<&'a RawValue>,
+    #[serde(borrow, rename = "ruleSet")]
+    rules: Option<&'a RawValue>,
+}
 
 pub(crate) struct Submitted<'a> {
     request: &'a Request<'a>,
@@ -29,7 +46,8 @@ pub(crate) struct Submitted<'a> {
 impl<'a> Submitted<'a> {
     pub(crate) fn read(request: &'a Request<'a>) -> Result<Self, Error> {
         let invalid = |problem: String| Code::InvalidSchema.because(problem);
-        let mut fields: Fields = request.parse_body(Code::InvalidSchema)?;
+        check_contract(request)?;
+        let mut fields: Fields = request.parse_body(Code::InvalidSchema, BODY_BYTES_MAX)?;
         let mut content = fields.take_content().map_err(invalid)?;
         let count = content.references.len();
         if count > IMPORTS_MAX {
@@ -89,8 +107,8 @@ impl<'a> Submitted<'a> {
         &self,
         versions: impl Iterator<Item = &'v Version>,
     ) -> Result<Option<&'v Version>, Error> {
-        let similar: Vec<_> =
-            versions.filter(|it| self.matches_besides_text(&it.schema.content)).collect();
+        let matches = self.matcher_besides_text();
+        let similar: Vec<_> = versions.filter(|it| matches(&it.schema.content)).collect();
         let with_text =
             |text: &str| similar.iter().copied().find(|it| it.schema.content.text == text);
         if let Some(found) = with_text(&self.content.text) {
@@ -115,18 +133,34 @@ impl<'a> Submitted<'a> {
         })
     }
 
-    fn matches_besides_text(&self, stored: &Content) -> bool {
+    fn matcher_besides_text(&self) -> impl Fn(&Content) -> bool {
         let own = &self.content;
-        let matches = |own: &Option<Object>, stored: &Option<Object>| {
-            own.as_ref()
-                .is_none_or(|own| essence(own) == stored.as_ref().map(essence).unwrap_or_default())
+        let (metadata, rules) =
+            (own.metadata.as_ref().map(essence), own.rules.as_ref().map(essence));
+        let matches = |own: Option<&Object>, stored: Option<&Object>| {
+            own.is_none_or(|own| *own == stored.map(essence).unwrap_or_default())
         };
-        own.format == stored.format
-            && own.references.iter().all(|it| stored.references.contains(it))
-            && stored.references.iter().all(|it| own.references.contains(it))
-            && matches(&own.metadata, &stored.metadata)
-            && matches(&own.rules, &stored.rules)
+        move |stored: &Content| {
+            own.format == stored.format
+                && own.references.iter().all(|it| stored.references.contains(it))
+                && stored.references.iter().all(|it| own.references.contains(it))
+                && matches(metadata.as_ref(), stored.metadata.as_ref())
+                && matches(rules.as_ref(), stored.rules.as_ref())
+        }
     }
+}
+
+fn check_contract(request: &Request<'_>) -> Result<(), Error> {
+    let Contract { metadata, rules } = request.parse_body(Code::InvalidSchema, BODY_BYTES_MAX)?;
+    for (field, text) in [("metadata", metadata), ("ruleSet", rules)] {
+        let bytes = text.map_or(0, |it| it.get().len());
+        if bytes > CONTRACT_BYTES_MAX {
+            let message =
+                format!("the field {field} has {bytes} bytes; the limit is {CONTRACT_BYTES_MAX}");
+            return Err(Code::TooLarge.because(message));
+        }
+    }
+    Ok(())
 }
 
 /// Checks the right to read the target, and fixes the number of the latest version.

@@ -132,3 +132,42 @@ fn contexts_and_ids_are_limited() {
     site.refused("POST /subjects/:.new:s/versions", avro(&[]), 42209, "the registry has 1000");
     site.refused("POST /subjects/:.0:t/versions", avro(&["a"]), 42205, "no ids left");
 }
+
+#[test]
+fn contracts_and_settings_are_limited() {
+    let mut site = Site::new();
+    let objects = |count| json!({ "a": vec![json!({ "a": 0 }); count] });
+    for field in ["metadata", "ruleSet"] {
+        site.refused(REGISTER, with(avro(&[]), json!({ field: objects(40_000) })), 42209, field);
+    }
+    let settings = with(objects(10_000), json!({ "compatibility": "NONE" }));
+    site.refused("PUT /config", settings, 42209, "the body has");
+    // Each of these objects takes hundreds of bytes of memory.
+    site.adjust = |facts| facts.bytes_max = 200_000;
+    site.refused(
+        REGISTER,
+        with(avro(&[]), json!({ "metadata": objects(1_000) })),
+        42209,
+        "is full",
+    );
+}
+
+#[test]
+fn transitive_check_is_limited() {
+    let mut site = Site::new();
+    let mut write = |subject: &str, number: i32, value: Value| {
+        let key = json!({ "keytype": "SCHEMA", "subject": subject, "version": number });
+        assert_eq!(site.write(&key.to_string(), &value.to_string()), [""; 0]);
+    };
+    let large =
+        json!({ "type": "record", "name": "Order", "doc": "x".repeat(1_000_000), "fields": [] });
+    write("large", 1, json!({ "id": 1, "schema": large.to_string() }));
+    for number in 1..=70 {
+        write("s", number, with(referring("large", 1), json!({ "id": 2 })));
+    }
+    let empty = json!({ "schema": r#"{"type":"record","name":"Invoice","fields":[]}"# });
+    site.ok("PUT /config/s", json!({ "compatibility": "BACKWARD_TRANSITIVE" }));
+    site.refused(REGISTER, empty.clone(), 40901, "not transitive");
+    site.delete("/config/s");
+    assert_eq!(site.register("s", empty).0, 71);
+}

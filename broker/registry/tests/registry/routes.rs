@@ -322,3 +322,26 @@ fn descriptor_and_text_are_the_same_schema() {
     assert!(printed["schema"].as_str().unwrap().contains("message Order"), "{printed}");
     assert_eq!(printed["schemaType"], "PROTOBUF");
 }
+
+#[test]
+fn guid_names_only_one_schema() {
+    let mut site = Site::new();
+    site.register("order", avro(&["a"]));
+    site.register(":.eu:order", avro(&["b"]));
+    let text = |format: &str| json!({ "schemaType": format, "schema": r#"{"type":"string"}"# });
+    let owned = |owner: Value| with(avro(&[]), json!({ "metadata": { "properties": owner } }));
+    for (subjects, bodies, is_same) in [
+        (["avro", "json"], [text("AVRO"), text("JSON")], false),
+        (["one", "two"], [owned(json!({ "ab": "c" })), owned(json!({ "a": "bc" }))], false),
+        (["invoice", ":.eu:invoice"], [referring("order", 1), referring("order", 1)], false),
+        (["plain", ":.eu:plain"], [avro(&["c"]), avro(&["c"])], true),
+    ] {
+        let [first, second] = [0, 1].map(|index| {
+            site.ok(&format!("POST /subjects/{}/versions", subjects[index]), bodies[index].clone())
+        });
+        assert_eq!(first["guid"] == second["guid"], is_same, "{subjects:?}");
+        site.reload();
+        let found = site.get(&format!("/schemas/guids/{}", second["guid"].as_str().unwrap()));
+        assert_eq!(with(second.clone(), found), second);
+    }
+}
