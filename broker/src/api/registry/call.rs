@@ -1,5 +1,6 @@
 //! Handles one call of the schema registry. Each outcome has the form of an HTTP response.
 
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -108,9 +109,8 @@ async fn respond(
             return at_leader(services, context, call, &image, topic).await;
         }
         // Only a change that would succeed creates the topic.
-        let step =
-            services.registry.step(Arc::default(), call, facts_of_empty(services, &image)).await?;
-        match step {
+        let empty = ready(Ok((Arc::default(), facts_of_empty(services, &image))));
+        match services.registry.step(call, empty).await? {
             Step::Respond(response) if topic::is_missing(services, context.timeout).await? => {
                 return Ok(response);
             }

@@ -69,9 +69,12 @@ impl SchemaRegistry {
     ) -> Result<Handled, RegistryError> {
         let (led, mut turn) = (self.led(leadership), None);
         loop {
-            let registry = led.until(Some).await?;
-            let log_end = led.leadership.partition.reader().log_end();
-            let step = self.step(registry, call, Facts { log_end, ..facts }).await?;
+            let snapshot = async {
+                let registry = led.until(Some).await?;
+                let log_end = led.leadership.partition.reader().log_end();
+                Ok((registry, Facts { log_end, ..facts }))
+            };
+            let step = self.step(call, snapshot).await?;
             if turn.is_none() && !matches!(step, Step::Respond(_)) {
                 turn = Some(self.turn.lock().await);
             }
@@ -89,28 +92,30 @@ impl SchemaRegistry {
         }
     }
 
-    /// Runs the state machine.
+    /// Runs the state machine. Takes the snapshot only after the wait for the compiler: each waiting call could otherwise hold
+    /// its own copy of the state.
     pub(crate) async fn step(
         &self,
-        registry: Arc<Registry>,
         call: &Arc<RegistryCall>,
-        facts: Facts,
+        snapshot: impl Future<Output = Result<(Arc<Registry>, Facts), RegistryError>>,
     ) -> Result<Step, RegistryError> {
         let (cost, call) = (call.call.cost(), Arc::clone(call));
-        let step = move || handle(&registry, &call.call, &call.body, &facts, &*call.caller);
+        let alone = if cost == Cost::Parsing {
+            Some(Arc::clone(&self.compiler).lock_owned().await)
+        } else {
+            None
+        };
+        let (registry, facts) = snapshot.await?;
+        // The job goes on when its call is dropped, so it holds the lock itself.
+        let job = move || {
+            let step = handle(&registry, &call.call, &call.body, &facts, &*call.caller);
+            drop(alone);
+            step
+        };
         match cost {
-            Cost::Brief => Ok(step()),
-            Cost::Scanning => Ok(self.reads.run(step).await),
-            Cost::Parsing => {
-                // The job goes on when its call is dropped, so it holds the lock itself.
-                let alone = Arc::clone(&self.compiler).lock_owned().await;
-                let job = move || {
-                    let step = step();
-                    drop(alone);
-                    step
-                };
-                on_compiler_thread(job).await.map_err(RegistryError::Compiler)
-            }
+            Cost::Brief => Ok(job()),
+            Cost::Scanning => Ok(self.reads.run(job).await),
+            Cost::Parsing => on_compiler_thread(job).await.map_err(RegistryError::Compiler),
         }
     }
 
