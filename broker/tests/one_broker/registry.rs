@@ -77,6 +77,21 @@ async fn first_change_creates_the_topic_which_outlasts_a_crash() {
 }
 
 #[tokio::test]
+async fn latest_version_is_deleted_by_its_number() {
+    let fixture = Fixture::start();
+    let admin = fixture.client().admin();
+    let delete = async |rest: &str| {
+        call(&admin, "DELETE", &format!("/subjects/s/versions/{rest}"), &Value::Null).await
+    };
+    assert_error(&delete("latest").await, 40401, "\"s\"");
+    register(&admin, "s", "\"int\"").await;
+    register(&admin, "s", "\"long\"").await;
+    assert_eq!([delete("latest").await, delete("-1").await], [2, 1]);
+    assert_eq!(delete("latest?permanent=True").await, 2);
+    assert_eq!(get(&admin, "/subjects/s/versions?deleted=true").await, json!([1]));
+}
+
+#[tokio::test]
 async fn concurrent_registrations_get_an_id_each() {
     let fixture = Fixture::start();
     let admin = fixture.client().admin();

@@ -33,7 +33,7 @@ impl Admin {
     /// percent-encoded, and may have a query. `body` is JSON, or empty.
     ///
     /// A refusal by the registry is a response, too. The call is repeated if its response is lost, so a deletion may find
-    /// that it has happened already.
+    /// that it has happened already. It never deletes a second version, even if the path says `latest`.
     ///
     /// ```no_run
     /// # async fn example(admin: thalweg_client::Admin) -> Result<(), thalweg_client::AdminError> {
@@ -52,9 +52,58 @@ impl Admin {
         if method.len() + path.len() > TARGET_BYTES_MAX {
             return Ok(RegistryResponse { status: 414, body: TARGET_TOO_LONG.into() });
         }
-        let (method, path) = (method.to_owned(), path.to_owned());
-        let request = CallRegistryRequest { method, path, body: body.into() };
+        let deletion = LatestDeletion::of(method, path);
+        let Some(deletion) = deletion else {
+            return self.ask_registry(method, path, body.into()).await;
+        };
+        let versions = self.ask_registry("GET", &deletion.path_of_versions(), Bytes::new()).await?;
+        match deletion.numbered_path(&versions) {
+            Some(path) => self.ask_registry(method, &path, body.into()).await,
+            None => Ok(versions),
+        }
+    }
+
+    async fn ask_registry(
+        &self,
+        method: &str,
+        path: &str,
+        body: Bytes,
+    ) -> Result<RegistryResponse, AdminError> {
+        let request =
+            CallRegistryRequest { method: method.to_owned(), path: path.to_owned(), body };
         let response = self.router.ask_registry(&request).await?;
         Ok(RegistryResponse { status: response.status, body: response.body })
+    }
+}
+
+/// The deletion of a subject's latest version. It must name the number instead, because each repetition would delete another
+/// version.
+struct LatestDeletion<'a> {
+    /// The path of the subject's versions.
+    versions: &'a str,
+    query: &'a str,
+}
+
+impl<'a> LatestDeletion<'a> {
+    fn of(method: &str, path: &'a str) -> Option<Self> {
+        let (path, query) = path.split_once('?').unwrap_or((path, ""));
+        let (versions, version) = path.trim_end_matches('/').rsplit_once('/')?;
+        let is_latest = version == "-1" || version.eq_ignore_ascii_case("latest");
+        let is_of_subject = versions.trim_end_matches('/').ends_with("/versions");
+        (method == "DELETE" && is_latest && is_of_subject).then_some(Self { versions, query })
+    }
+
+    /// For a permanent deletion, soft-deleted versions count.
+    fn path_of_versions(&self) -> String {
+        let is_permanent =
+            self.query.split('&').any(|it| it.eq_ignore_ascii_case("permanent=true"));
+        format!("{}?deleted={is_permanent}", self.versions)
+    }
+
+    /// `None` if the response is a refusal, and not a list such as `[1,2]`.
+    fn numbered_path(&self, versions: &RegistryResponse) -> Option<String> {
+        let list = str::from_utf8(&versions.body).ok()?.strip_prefix('[')?.strip_suffix(']')?;
+        let latest = list.rsplit(',').next()?;
+        Some(format!("{}/{latest}?{}", self.versions, self.query))
     }
 }

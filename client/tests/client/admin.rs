@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use thalweg_client::{
-    AdminError, AlterTopic, Client, ErrorCode, LeaderEpoch, NewTopic, Offset, OffsetQuery, Record,
-    TimestampMs,
+    AdminError, AlterTopic, CallError, Client, ErrorCode, LeaderEpoch, NewTopic, Offset,
+    OffsetQuery, Record, TimestampMs,
 };
 use thalweg_harness::ClosedPort;
 use tokio::time::timeout;
 
-use crate::support::Cluster;
+use crate::support::{Cluster, Fault, Faults};
 
 /// A timeout for several attempts, even if the machine pauses for a moment.
 const SOON: Duration = Duration::from_secs(1);
@@ -137,4 +137,34 @@ async fn oversized_response_is_refused_without_allocation() {
     let client = Client::builder().bootstrap(&address).api_timeout(SOON).build().unwrap();
     let error = client.admin().list_topics().await.unwrap_err();
     assert!(error.to_string().contains("4294967295 bytes announced"), "{error}");
+}
+
+#[tokio::test]
+async fn repeated_deletion_of_latest_deletes_one_version() {
+    for version in ["latest", "-1", "LATEST/?permanent=true"] {
+        let cluster = Cluster::start(1).await;
+        cluster.state().schema_versions = vec![1, 2, 3];
+        cluster.state().faults = Faults::script([Some(Fault::CutAfter)]);
+        let (admin, path) = (cluster.client().admin(), format!("/subjects/s/versions/{version}"));
+        admin.call_registry("DELETE", &path, "").await.unwrap();
+        let state = cluster.state();
+        assert_eq!(
+            (&state.schema_versions[..], state.faults.happened.len()),
+            (&[1, 2][..], 1),
+            "{version}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn old_brokers_have_no_registry_even_if_one_is_down() {
+    let cluster = Cluster::start(2).await;
+    cluster.state().is_first_release = true;
+    let admin = cluster.client().admin();
+    admin.list_topics().await.unwrap();
+    cluster.kill(1);
+    let error = admin.call_registry("GET", "/subjects", "").await.unwrap_err();
+    let is_unsupported =
+        matches!(error, AdminError::Unreachable { last: CallError::Unsupported { .. }, .. });
+    assert!(is_unsupported, "{error}");
 }

@@ -52,6 +52,8 @@ pub struct State {
     pub frame_bytes_max: u32,
     /// Whether the brokers offer only what the first release has for records and groups.
     pub is_first_release: bool,
+    /// The versions of the only subject in the schema registry.
+    pub schema_versions: Vec<i32>,
     pub access: access::Access,
     pub groups: groups::Groups,
     pub membership: leaders::Membership,
@@ -108,6 +110,7 @@ impl Cluster {
             requests_in_flight_max: 64,
             frame_bytes_max: 64 * 1024 * 1024,
             is_first_release: false,
+            schema_versions: Vec::new(),
             access: access::Access::default(),
             groups: groups::Groups::default(),
             membership: leaders::Membership::default(),

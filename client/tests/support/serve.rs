@@ -13,17 +13,17 @@ use thalweg_protocol::frame::{
     FrameReader, decode_body, decode_request_header, error_frame, response_frame, response_frame_in,
 };
 use thalweg_protocol::native::{
-    Acks, AlterTopicsRequest, AlterTopicsResponse, Api, ApiError, ApiRange, CreateTopicsRequest,
-    CreateTopicsResponse, CreatedTopic, DeleteRecordsRequest, DeleteRecordsResponse,
-    DeleteTopicsRequest, DeleteTopicsResponse, DeletedRecordsPartition, DeletedRecordsTopic,
-    DescribeClusterResponse, DescribeTopicsRequest, DescribeTopicsResponse, DescribedPartition,
-    DescribedTopic, EpochEnd, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
-    HandshakeRequest, HandshakeResponse, InitProducerRequest, InitProducerResponse,
-    KeyPartitioning, LeaderEpochRequest, LeaderEpochResponse, LeaderHint, ListOffsetsRequest,
-    ListOffsetsResponse, ListedPartition, ListedTopic, MetadataRequest, MetadataResponse,
-    OffsetQuery, PREFACE, PartitionEpochEnd, PartitionMetadata, ProducePartition, ProduceRequest,
-    ProduceResponse, ProducedPartition, ProducedTopic, RequestHeader, ResponseHeader,
-    TopicEpochEnds, TopicMetadata, TopicResult, Wire,
+    Acks, AlterTopicsRequest, AlterTopicsResponse, Api, ApiError, ApiRange, CallRegistryRequest,
+    CallRegistryResponse, CreateTopicsRequest, CreateTopicsResponse, CreatedTopic,
+    DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest, DeleteTopicsResponse,
+    DeletedRecordsPartition, DeletedRecordsTopic, DescribeClusterResponse, DescribeTopicsRequest,
+    DescribeTopicsResponse, DescribedPartition, DescribedTopic, EpochEnd, FetchRequest,
+    FetchResponse, FetchedPartition, FetchedTopic, HandshakeRequest, HandshakeResponse,
+    InitProducerRequest, InitProducerResponse, KeyPartitioning, LeaderEpochRequest,
+    LeaderEpochResponse, LeaderHint, ListOffsetsRequest, ListOffsetsResponse, ListedPartition,
+    ListedTopic, MetadataRequest, MetadataResponse, OffsetQuery, PREFACE, PartitionEpochEnd,
+    PartitionMetadata, ProducePartition, ProduceRequest, ProduceResponse, ProducedPartition,
+    ProducedTopic, RequestHeader, ResponseHeader, TopicEpochEnds, TopicMetadata, TopicResult, Wire,
 };
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, ErrorCode, LeaderEpoch, Offset, PartitionIndex,
@@ -172,6 +172,7 @@ impl Server {
                 Self::reply_or_fail(&header, answers, found);
             }
             Api::Produce => return self.produce(&header, body, answers),
+            Api::CallRegistry => Self::reply(&header, answers, &self.call_registry(body)?),
             Api::Fetch => self.fetch(&header, body, answers, cut),
             Api::ListOffsets => Self::reply(&header, answers, &self.list_offsets(body)),
             Api::CreateTopics => Self::reply(&header, answers, &self.create_topics(body)),
@@ -211,6 +212,25 @@ impl Server {
                     answers.send(error_frame(&ResponseHeader::failed(header.correlation, error)));
             }
         }
+    }
+
+    /// Lists versions, or deletes one version. `None` ends the connection.
+    fn call_registry(&self, body: Reader) -> Option<CallRegistryResponse> {
+        let CallRegistryRequest { method, path, .. } = decode_body(body).unwrap();
+        let mut state = self.state.lock().unwrap();
+        let body = if method == "GET" {
+            format!("{:?}", state.schema_versions).replace(' ', "")
+        } else {
+            let named = path.split('?').next().unwrap().rsplit('/').next().unwrap().parse::<i32>();
+            let number =
+                named.ok().filter(|it| *it > 0).or(state.schema_versions.last().copied()).unwrap();
+            state.schema_versions.retain(|it| *it != number);
+            if state.faults.next() == Some(Fault::CutAfter) {
+                return None;
+            }
+            number.to_string()
+        };
+        Some(CallRegistryResponse { status: 200, body: body.into(), error: None, leader: None })
     }
 
     fn handshake(&self, body: Reader) -> HandshakeResponse {
