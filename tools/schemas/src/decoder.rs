@@ -290,7 +290,10 @@ impl Shared {
             // The payload is JSON already.
             document.references = None;
         }
-        self.registry.source(document).await
+        // Other registries need not have the route that tells the context of a guid.
+        let needs_context = self.registry.is_of_cluster() && !document.references().is_empty();
+        let context = if needs_context { self.registry.locate(id).await?.0 } else { String::new() };
+        self.registry.source(&context, document).await
     }
 
     fn cached(&self, id: SchemaKey) -> Option<Result<Arc<Schema>, DecodeError>> {

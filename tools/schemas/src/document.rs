@@ -80,6 +80,17 @@ impl VersionName {
         Self { subject: subject.to_owned(), version: version.into() }
     }
 
+    /// The version that this name means in a schema of the subject `referrer`, whose context applies unless the name has its own.
+    #[must_use]
+    pub fn seen_from(&self, referrer: &str) -> Self {
+        match referrer.strip_prefix(":.").and_then(|rest| rest.split_once(':')) {
+            Some((context, _)) if !self.subject.starts_with(":.") => {
+                Self::new(&format!(":.{context}:{}", self.subject), self.version)
+            }
+            _ => self.clone(),
+        }
+    }
+
     pub fn path(&self) -> String {
         let version = self.version.map_or_else(|| "latest".to_owned(), |it| it.to_string());
         format!("/subjects/{}/versions/{version}", escaped(&self.subject))

@@ -31,6 +31,12 @@ struct ErrorBody {
     message: String,
 }
 
+#[derive(Deserialize)]
+struct IdInContext {
+    context: String,
+    id: u32,
+}
+
 impl Registry {
     /// The cluster's registry, with the rights of this client.
     pub const fn of_cluster(admin: Admin) -> Self {
@@ -108,25 +114,37 @@ impl Registry {
         self.get(&path_of(schema)).await
     }
 
-    /// Fetches the references of a schema, depth first.
+    /// The context of a schema as the prefix of its subjects, and its id there. An id alone is in the default context.
+    pub async fn locate(&self, schema: SchemaKey) -> Result<(String, u32), RegistryError> {
+        if let SchemaKey::Id(id) = schema {
+            return Ok((String::new(), id.get()));
+        }
+        let ids: Vec<IdInContext> = self.get(&format!("{}/ids", path_of(schema))).await?;
+        let first = ids.first().map(|it| (format!(":{}:", it.context), it.id));
+        first.ok_or_else(|| RegistryError::Unexpected(format!("schema {schema} has no id")))
+    }
+
+    /// Fetches the references of a schema, depth first. Only the context of its `subject` matters.
     ///
     /// As in Confluent's clients, the first reference with a name decides its version, and versions
     /// that were soft-deleted still count.
-    pub async fn source(&self, root: Document) -> Result<Source, RegistryError> {
+    pub async fn source(&self, subject: &str, root: Document) -> Result<Source, RegistryError> {
         let (format, mut bytes) = (root.format(), root.schema.len());
         let mut source = Source { format, text: root.schema, imports: Vec::new() };
         let mut seen = HashSet::new();
-        let mut path = vec![(None, root.references.unwrap_or_default().into_iter())];
-        while let Some((import, mut references)) = path.pop() {
+        let mut path =
+            vec![(None, subject.to_owned(), root.references.unwrap_or_default().into_iter())];
+        while let Some((import, referrer, mut references)) = path.pop() {
             let Some(reference) = references.next() else {
                 source.imports.extend(import);
                 continue;
             };
-            path.push((import, references));
+            let target = reference.target().seen_from(&referrer);
+            path.push((import, referrer, references));
             if !seen.insert(reference.name.clone()) {
                 continue;
             }
-            let location = format!("{}?deleted=true", reference.target().path());
+            let location = format!("{}?deleted=true", target.path());
             let document: Document = self.get(&location).await?;
             bytes += document.schema.len();
             if seen.len() > IMPORTS_MAX || bytes > SOURCE_BYTES_MAX {
@@ -135,7 +153,11 @@ impl Registry {
                 )));
             }
             let import = Import { name: reference.name, text: document.schema };
-            path.push((Some(import), document.references.unwrap_or_default().into_iter()));
+            path.push((
+                Some(import),
+                target.subject,
+                document.references.unwrap_or_default().into_iter(),
+            ));
         }
         Ok(source)
     }

@@ -84,14 +84,15 @@ impl SchemaFiles {
             if found.imports.len() > IMPORTS_MAX {
                 return Err(failed(format!("a schema may import at most {IMPORTS_MAX} files")));
             }
+            let target = VersionName::new(&import, None);
             if let Some(path) = self.find(&import) {
+                let imported = target.seen_from(&subject).subject;
                 if is_new {
-                    self.read_protobuf(&path, import.clone(), found)?;
-                } else if !found.schemas.iter().any(|it| it.subject == import) {
+                    self.read_protobuf(&path, imported, found)?;
+                } else if !found.schemas.iter().any(|it| it.subject == imported) {
                     return Err(failed(format!("its import {import} leads back to this file")));
                 }
             }
-            let target = VersionName::new(&import, None);
             references.push((import, target));
         }
         found.schemas.push(NewSchema { subject, format: SchemaFormat::Protobuf, text, references });

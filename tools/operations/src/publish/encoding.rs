@@ -82,7 +82,7 @@ impl EncoderCache {
         {
             return Ok(Arc::clone(known));
         }
-        let source = registry.source(version.document).await?;
+        let source = registry.source(&version.subject, version.document).await?;
         let encoder = Encoder::compile(source, message.clone()).await.map_err(unusable)?;
         let encoder = Arc::new(VersionEncoder { name, id, message, encoder });
         cached.truncate(CACHED_MAX - 1);

@@ -75,7 +75,8 @@ pub async fn add(
 ) -> Result<(), Failure> {
     let mut earlier = Earlier::new();
     for schema in schemas {
-        let document = resolve(registry, schema, &earlier).await?.map_err(missing_reference)?;
+        let document =
+            resolve(registry, schema, &earlier).await?.map_err(|it| missing_reference(&it))?;
         let known = look_up(registry, &schema.subject, &document).await?;
         let created = known.is_none();
         let Version { subject, version, id, .. } = if let Some(known) = known {
@@ -108,8 +109,12 @@ pub async fn check(registry: &Registry, schemas: &[NewSchema]) -> Result<Vec<Ver
                     (verdict.compatible, verdict.messages) =
                         ask(registry, schema, &document).await?;
                 }
-                let changed = document.references().iter().map(|it| it.subject.as_str());
-                let changed = changed.filter(|it| is_listed(it) && !earlier.contains_key(it));
+                let changed = document
+                    .references()
+                    .iter()
+                    .map(|it| it.target().seen_from(&schema.subject).subject);
+                let changed =
+                    changed.filter(|it| is_listed(it) && !earlier.contains_key(it.as_str()));
                 verdict.messages.extend(changed.map(|subject| {
                     format!("checked with the registered version of {subject}, not with its file")
                 }));
@@ -119,7 +124,7 @@ pub async fn check(registry: &Registry, schemas: &[NewSchema]) -> Result<Vec<Ver
                 verdict.compatible = registry.find::<Version>(&latest).await?.is_none();
                 verdict.messages.push(format!("cannot be checked until {target} is registered"));
             }
-            Err(target) => return Err(missing_reference(target)),
+            Err(target) => return Err(missing_reference(&target)),
         }
         verdicts.push(verdict);
     }
@@ -145,18 +150,19 @@ async fn ask(
 }
 
 /// The schema with a number for each reference, or else the first reference whose subject does not exist.
-async fn resolve<'a>(
+async fn resolve(
     registry: &Registry,
-    schema: &'a NewSchema,
+    schema: &NewSchema,
     earlier: &Earlier<'_>,
-) -> Result<Result<Document, &'a VersionName>, Failure> {
+) -> Result<Result<Document, VersionName>, Failure> {
     let mut references = Vec::new();
     for (name, target) in &schema.references {
-        let version = match target.version.or(earlier.get(target.subject.as_str()).copied()) {
+        let meant = target.seen_from(&schema.subject);
+        let version = match target.version.or(earlier.get(meant.subject.as_str()).copied()) {
             Some(version) => version,
-            None => match registry.find::<Version>(&target.path()).await? {
+            None => match registry.find::<Version>(&meant.path()).await? {
                 Some(latest) => latest.version,
-                None => return Ok(Err(target)),
+                None => return Ok(Err(meant)),
             },
         };
         references.push(Reference { name: name.clone(), subject: target.subject.clone(), version });

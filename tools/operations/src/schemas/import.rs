@@ -271,18 +271,13 @@ async fn read_subject(source: &Registry, name: &str) -> Result<Subject, Failure>
     Ok(Subject { versions, live, config, has_associations })
 }
 
-/// The versions that a version refers to. A name without a context is in the context of the version.
+/// The versions that a version refers to, with the names that a list of subjects has.
 fn targets(version: &Version) -> Vec<VersionName> {
-    let context = version.subject.strip_prefix(":.").and_then(|rest| rest.split_once(':'));
-    let mut targets: Vec<_> = version.document.references().iter().map(Reference::target).collect();
-    for target in &mut targets {
-        if let Some(plain) = target.subject.strip_prefix(":.:") {
-            target.subject = plain.to_owned();
-        } else if let Some((context, _)) = context.filter(|_| !target.subject.starts_with(":.")) {
-            target.subject = format!(":.{context}:{}", target.subject);
-        }
-    }
-    targets
+    let listed = |reference: &Reference| {
+        let VersionName { subject, version } = reference.target().seen_from(&version.subject);
+        VersionName::new(subject.strip_prefix(":.:").unwrap_or(&subject), version)
+    };
+    version.document.references().iter().map(listed).collect()
 }
 
 /// Keeps the order of the names as far as the references allow. The target refuses the versions of a cycle.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use thalweg_schemas::{
     Reference, Registry, SchemaFormat, SchemaId, SchemaKey, Version, VersionName, escaped,
 };
@@ -133,25 +133,10 @@ pub async fn version_of(
     schema: SchemaKey,
     topic: Option<&str>,
 ) -> Result<VersionName, Failure> {
-    #[derive(Deserialize)]
-    struct ContextId {
-        context: String,
-        id: u32,
-    }
     let missing = || Failure::new(FailureKind::NotFound, format!("no subject has schema {schema}"));
-    let path = match schema {
-        SchemaKey::Id(id) => format!("/schemas/ids/{id}"),
-        SchemaKey::Guid(guid) => {
-            let ids: Vec<ContextId> = registry.get(&format!("/schemas/guids/{guid}/ids")).await?;
-            match ids.first().ok_or_else(missing)? {
-                ContextId { context, id } if context == "." => format!("/schemas/ids/{id}"),
-                ContextId { context, id } => {
-                    format!("/contexts/{}/schemas/ids/{id}", escaped(context))
-                }
-            }
-        }
-    };
-    let names: Vec<VersionName> = registry.get(&format!("{path}/versions?deleted=true")).await?;
+    let (context, id) = registry.locate(schema).await?;
+    let path = format!("/schemas/ids/{id}/versions?deleted=true&subject={}", escaped(&context));
+    let names: Vec<VersionName> = registry.get(&path).await?;
     let is_foreign = |name: &VersionName| name.subject.rsplit_once('-').map(|it| it.0) != topic;
     names.into_iter().min_by_key(is_foreign).ok_or_else(missing)
 }

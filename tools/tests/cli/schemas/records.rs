@@ -15,6 +15,15 @@ fn stored(site: &Site, topic: &str) -> String {
     site.run(&format!("consume {topic} --encoding base64 --format %k:%v:%h")).good().stdout
 }
 
+/// A line with the value of a file's second Protobuf message, whose indexes move to a header with the guid of this version.
+fn with_guid(version: &Value, value: &[u8]) -> String {
+    let (indexes, payload) = value[5..].split_at(2);
+    let guid: Uuid = version["guid"].as_str().unwrap().parse().unwrap();
+    let header = STANDARD.encode([&[1], &guid.as_bytes()[..], indexes].concat());
+    let headers = [["__value_schema_id", &header]];
+    json!({"encoding": "base64", "value": STANDARD.encode(payload), "headers": headers}).to_string()
+}
+
 #[test]
 fn programs_get_bytes_and_people_get_json() {
     let site = Site::with_orders();
@@ -87,16 +96,11 @@ fn guid_in_a_header_names_a_protobuf_schema() {
     site.run_with(&format!("{produce} Bill"), value).failed(1, &["Bill", "shop.Order"]);
     site.run_with(&format!("{produce} Order"), value).good();
 
-    // The indexes of the second message move from the value to the header.
     let bytes =
         STANDARD.decode(site.json("consume orders")["value_base64"].as_str().unwrap()).unwrap();
-    let (indexes, payload) = bytes[5..].split_at(2);
     let shown = site.json("schema show orders-value");
-    let guid: Uuid = shown["guid"].as_str().unwrap().parse().unwrap();
-    let header = STANDARD.encode([&[1], &guid.as_bytes()[..], indexes].concat());
-    let headers = [["__value_schema_id", &header]];
-    let line = json!({"encoding": "base64", "value": STANDARD.encode(payload), "headers": headers});
-    site.run_with("produce orders --format json", &line.to_string()).good();
+    let guid = shown["guid"].as_str().unwrap();
+    site.run_with("produce orders --format json", &with_guid(&shown, &bytes)).good();
 
     assert_eq!(site.values("orders"), format!("{value}\n{value}\n"));
     assert_eq!(
@@ -108,6 +112,31 @@ fn guid_in_a_header_names_a_protobuf_schema() {
     assert_eq!(site.json(&format!("schema show --id {guid}")), shown);
     site.run_with(&format!("{produce} Order --format json"), &record.to_string()).good();
     assert_eq!(site.json("consume orders --from 2")["headers"], json!([]));
+}
+
+#[test]
+fn references_stay_in_the_context_of_their_schema() {
+    let site = Site::start();
+    site.run("topic create orders -p 1").good();
+    site.write("order.proto", ORDER_PROTO);
+    for (context, field) in [("", "name"), (":.eu:", "nom")] {
+        site.write("shop/customer.proto", &CUSTOMER_PROTO.replace("name", field));
+        site.run(&format!("schema check {context}orders-value order.proto")).good();
+        site.run(&format!("schema add {context}orders-value order.proto")).good();
+    }
+    assert_eq!(site.json("schema show shop/customer.proto")["versions"], json!([1]));
+    let value = r#"{"id":7,"customer":{"nom":"Zoë"}}"#;
+    site.run_with("produce orders --value-schema :.eu:orders-value --message Order", value).good();
+
+    // Only a guid tells readers the context.
+    let bytes = site.json("consume orders")["value_base64"]
+        .as_str()
+        .map(|it| STANDARD.decode(it).unwrap())
+        .unwrap();
+    let shown = site.json("schema show :.eu:orders-value");
+    site.run_with("produce orders --format json", &with_guid(&shown, &bytes)).good();
+    assert_eq!(site.json("consume orders --from 1")["value"], value);
+    assert_eq!(site.json(&format!("schema show --id {}", shown["guid"].as_str().unwrap())), shown);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_operations::schemas::{self, Change, ShownVersion};
-use thalweg_schemas::{Reference, Version, VersionName};
+use thalweg_schemas::{Version, VersionName};
 
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
@@ -60,7 +60,7 @@ async fn page(
             (ui::section(&format!("Changes from version {}", earlier.version), &html! {}, &difference(&before, &text)))
         }
         (ui::section(&format!("Version {}", shown.version), &about, &lines))
-        @if !shown.references.is_empty() { (ui::section("References", &html! {}, &references(&shown.references))) }
+        @if !shown.references.is_empty() { (ui::section("References", &html! {}, &references(&shown))) }
         (CommandLine::new("schema show", &name.to_string()).markup(&viewer))
     };
     Ok(viewer.page(head(&viewer, &shown), &body))
@@ -107,12 +107,13 @@ fn versions(shown: &ShownVersion) -> Markup {
     }
 }
 
-fn references(references: &[Reference]) -> Markup {
+fn references(shown: &ShownVersion) -> Markup {
     html! {
-        div.scroll { table #references { tbody { @for it in references {
+        div.scroll { table #references { tbody { @for it in &shown.references {
+            @let target = it.target().seen_from(&shown.subject);
             tr {
                 td.mono { (ui::name(&it.name)) }
-                td.grow { a href=(links::version(&it.subject, it.version)) { (ui::name(&it.target().to_string())) } }
+                td.grow { a href=(links::version(&target.subject, it.version)) { (ui::name(&target.to_string())) } }
             }
         } } } }
     }
