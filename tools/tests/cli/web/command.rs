@@ -7,7 +7,7 @@ use super::http::Http;
 use crate::access::Secured;
 use crate::command_line::json_output::documented;
 
-fn start(secured: &Secured, options: &str) -> (Member, Value) {
+pub(super) fn start(secured: &Secured, options: &str) -> (Member, Value) {
     let line = format!("console --listen 127.0.0.1:0 --output json {options}");
     let console = Member::spawn(&mut secured.command(&line));
     console.wait_for("link", |output| !output.out.is_empty());
@@ -15,7 +15,7 @@ fn start(secured: &Secured, options: &str) -> (Member, Value) {
     (console, ready)
 }
 
-fn with_token(ready: &Value) -> Http {
+pub(super) fn with_token(ready: &Value) -> Http {
     let bearer = format!("Bearer {}", ready["token"].as_str().unwrap());
     Http::at(ready["address"].as_str().unwrap()).header("Authorization", &bearer)
 }

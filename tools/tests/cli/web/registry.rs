@@ -1,9 +1,10 @@
 //! The schema registry over HTTP: below `/registry`, and on its own port. Every error has Confluent's form.
 
 use serde_json::{Value, json};
-use thalweg_harness::{Broker, ClosedPort};
+use thalweg_harness::{Broker, ClosedPort, TokenSigner};
 use thalweg_tls::client_config;
 
+use super::command::{self, with_token};
 use super::http::{Http, Reply};
 use crate::access::Secured;
 
@@ -119,4 +120,51 @@ fn callers_log_in_and_have_their_own_rights() {
             "topic \"payments\"",
         );
     }
+}
+
+#[test]
+fn bearer_token_logs_in_at_both_ports() {
+    let (signer, keys) = (TokenSigner::new("a"), tempfile::NamedTempFile::new().unwrap());
+    std::fs::write(&keys, signer.key_set()).unwrap();
+    let port = ClosedPort::reserve();
+    let secured = Secured::start_with(&[
+        "tls.mode=required".to_owned(),
+        "access.mode=enforce".to_owned(),
+        "oidc.issuer=https://issuer.invalid".to_owned(),
+        "oidc.audience=thalweg".to_owned(),
+        format!("oidc.jwks_file={}", keys.path().display()),
+        format!("schema_registry.listen={}", port.address),
+    ]);
+    secured.run("acl add ada write --topic orders").good();
+    let token = |expiry: u32| {
+        signer.sign(&json!({"iss": "https://issuer.invalid", "aud": "thalweg", "sub": "ada", "exp": expiry}))
+    };
+    for (plain, root) in [(Http::of(&secured.broker), "/registry"), (Http::at(&port.address), "")] {
+        let https = plain.tls(client_config(&secured.authority.trust(), None));
+        let register = |token: &str, subject: &str| {
+            let http = https.header("Authorization", &format!("Bearer {token}"));
+            http.post(&format!("{root}/subjects/{subject}/versions"), MEDIA_TYPE, INT)
+        };
+        assert_eq!(register(&token(u32::MAX), "orders-value").good().json()["id"], 1);
+        assert_error(register(&token(u32::MAX), "payments-value"), 40301, "topic \"payments\"");
+        assert_error(register(&token(1), "orders-value"), 401, "expired");
+        assert_error(register("guessed", "orders-value"), 401, "token");
+    }
+}
+
+#[test]
+fn console_serves_the_registry_to_its_token() {
+    let secured =
+        Secured::start_with(&["access.mode=enforce".to_owned(), "http_api=off".to_owned()]);
+    let (subject, versions) = ("/registry/subjects/s", "/registry/subjects/s/versions");
+    let (_console, ready) = command::start(&secured, "");
+    let stranger = Http::at(ready["address"].as_str().unwrap());
+    assert_error(stranger.get("/registry/subjects"), 401, "thalweg console");
+    let guessed = stranger.header("Authorization", "Bearer guessed");
+    assert_error(guessed.post(versions, MEDIA_TYPE, INT), 401, "token");
+    assert_eq!(with_token(&ready).post(versions, MEDIA_TYPE, INT).good().json()["id"], 1);
+
+    let (_console, read_only) = command::start(&secured, "--read-only");
+    assert_eq!(with_token(&read_only).post(subject, MEDIA_TYPE, INT).good().json()["id"], 1);
+    assert_error(with_token(&read_only).delete(subject), 40301, "--read-only");
 }
