@@ -462,6 +462,14 @@ defects! {
     SkipEqualCommit = "skip-equal-commit",
     /// Trust the copy of a compacted topic although tombstones may have expired unseen.
     TrustLateCopy = "trust-late-copy",
+    /// Copy the source's ACLs and quotas at each start of a copier.
+    CopyAccessAgain = "copy-access-again",
+    /// Take any cluster at the source's address for the source.
+    TrustSourceAddress = "trust-source-address",
+    /// Look a leader epoch of the source up among the epochs of the mirror.
+    LookUpForeignEpoch = "look-up-foreign-epoch",
+    /// Go on copying while too many bytes of a tiered mirror wait for their upload.
+    IgnoreFullMirror = "ignore-full-mirror",
 }
 
 impl fmt::Display for Defect {

@@ -370,6 +370,9 @@ impl Partition {
 
     /// Whether the epoch is one of a mirror's source. It says nothing about this log.
     fn is_foreign(&self, epoch: LeaderEpoch) -> bool {
+        if planted(Defect::LookUpForeignEpoch) {
+            return false;
+        }
         self.settings.load().mirror.is_foreign(epoch)
     }
 

@@ -184,3 +184,13 @@ fn only_gap_after_deletion_is_sealed_unless_defective() {
         expect(&open(), &0)
     });
 }
+
+/// A consumer that is told an earlier end reads the records again.
+#[test]
+fn epoch_of_the_source_ends_with_the_log_unless_defective() {
+    assert_caught(&[(Defect::LookUpForeignEpoch, "found Some((7, 0))")], |_| {
+        let node = mirror(&[1]);
+        let end = node.partition.leadership_end(LeaderEpoch::new(7), LeaderEpoch::UNCHECKED);
+        expect(&end.unwrap().map(|(epoch, end)| (epoch.get(), end.get())), &Some((7, 1)))
+    });
+}

@@ -434,6 +434,9 @@ impl Planner {
             is_full: mirror.is_full,
         });
         self.stable_pause = Pause::of(now, PAUSE_MS_MAX);
+        if planted(Defect::IgnoreFullMirror) {
+            return;
+        }
         if mirror.is_full {
             self.target_pause = Pause::of(now, PAUSE_MS_MAX);
             self.locate_again();

@@ -1,6 +1,8 @@
 //! Single cases of the decisions, for input that the simulated source does not produce.
 
 use bytes::Bytes;
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::batch::{
     Attributes, Batch, BatchBuilder, Compression, NO_HEADERS, offsets_only,
 };
@@ -128,6 +130,26 @@ fn long_silence_repeats_the_comparison() {
     let ((id, _), later) = (planner.poll_source(NOW).unwrap(), NOW.plus(10_001));
     planner.source_answered(later, id, fetched(&[batch(2, "c")], 3));
     assert_eq!(planner.poll_target(later), Some(TargetRequest::Confirm));
+}
+
+#[test]
+fn full_mirror_pauses_until_it_has_room_unless_defective() {
+    assert_caught(&[(Defect::IgnoreFullMirror, "a full mirror is still copied")], |_| {
+        let (log_start, end) = (Offset::ZERO, Offset::new(3));
+        let full = MirrorState { log_start, high_watermark: end, last_stable: end, is_full: true };
+        let mut planner = located();
+        answer(&mut planner, fetched(&[batch(0, "ab"), batch(2, "c")], 4));
+        assert_eq!(planner.poll_target(NOW), Some(append(2, &[batch(2, "c")], 3)));
+        planner.target_answered(NOW, TargetAnswer::Appended(full));
+        assert_eq!(planner.poll_source(NOW), None, "a full mirror is still copied");
+        assert_eq!(planner.poll_target(NOW), None);
+
+        let later = NOW.plus(5_000);
+        assert_eq!(planner.poll_target(later), Some(TargetRequest::Confirm));
+        planner.target_answered(later, mirror(0, 3));
+        let read = TargetRequest::Read { offset: Offset::new(2) };
+        assert_eq!(planner.poll_target(later), Some(read));
+    });
 }
 
 /// Compares logs of one batch each, in as many passes as four entries need.

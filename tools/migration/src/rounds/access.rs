@@ -4,6 +4,7 @@
 //! cut-over, the source gets denials that are meant for the source alone.
 
 use thalweg_client::{AccessChange, Admin};
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_operations::{Failure, values};
 
 use crate::context::Context;
@@ -16,6 +17,9 @@ const CHANGES_MAX: usize = 500;
 
 /// Whether a copier that starts now adds the source's ACLs and quotas.
 pub(crate) fn adds_access(inventory: &Inventory, options: &CopyOptions) -> bool {
+    if planted(Defect::CopyAccessAgain) {
+        return true;
+    }
     !inventory.has_promoted(&options.scope) && (options.follows_access || !inventory.has_mirrors())
 }
 

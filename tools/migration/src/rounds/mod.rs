@@ -7,6 +7,8 @@ mod keys;
 mod leaders;
 mod promoted;
 mod reports;
+#[cfg(test)]
+mod tests;
 mod topics;
 
 pub(crate) use access::{AccessRound, adds_access};

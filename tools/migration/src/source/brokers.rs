@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use thalweg_base::config::Address;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::kafka::metadata::MetadataResponse;
 
@@ -156,6 +157,9 @@ impl Brokers {
     /// Checks the cluster id, because a cut-over often points the old name at the new cluster.
     async fn open_at(&self, address: &Address) -> Result<Session, SourceError> {
         let session = Box::pin(Session::open(address, &self.options)).await?;
+        if planted(Defect::TrustSourceAddress) {
+            return Ok(session);
+        }
         if session.cluster_id() == self.cluster_id {
             return Ok(session);
         }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use thalweg_broker::config::Listener;
-use thalweg_harness::ClosedPort;
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::{ClosedPort, assert_caught, runtime};
 use thalweg_protocol::ClusterId;
 use thalweg_test::TestBroker;
 use thalweg_test::internal::one_broker::{Fixture, create};
@@ -66,8 +67,15 @@ async fn only_a_fetcher_reports_a_restart() {
     check_error(fetcher.fetch(&fetch).await, Connection, "was cancelled");
 }
 
-#[tokio::test]
-async fn address_of_another_cluster_is_refused() {
+/// `block_on` polls the client on this thread, which has the defect.
+#[test]
+fn address_of_another_cluster_is_refused_unless_defective() {
+    assert_caught(&[(Defect::TrustSourceAddress, "another cluster passes for the source")], |_| {
+        runtime().block_on(Box::pin(move_address_to_another_cluster()))
+    });
+}
+
+async fn move_address_to_another_cluster() -> Result<(), String> {
     let mut old = Fixture::start();
     create(&old.client(), "orders", 1, &[]).await;
     let address = old.address();
@@ -77,6 +85,11 @@ async fn address_of_another_cluster_is_refused() {
     let listeners = vec![Listener::at(address.parse().unwrap())];
     let new = Fixture::start_with(|config| config.listeners = listeners);
     create(&new.client(), "orders", 1, &[]).await;
-    check_error(source.topics().await, OtherCluster, source.cluster_id());
+    let topics = source.topics().await;
+    if topics.is_ok() {
+        return Err("another cluster passes for the source".to_owned());
+    }
+    check_error(topics, OtherCluster, source.cluster_id());
     check_error(fetcher.fetch(&fetch).await, OtherCluster, "now belongs to the cluster");
+    Ok(())
 }

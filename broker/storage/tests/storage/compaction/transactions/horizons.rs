@@ -42,15 +42,24 @@ fn compact_follower(pair: &mut Pair, memory_bytes_max: usize) -> (u64, u64) {
     (stats.removed_tombstones, stats.removed_markers)
 }
 
-#[test]
-fn deleted_key_stays_deleted_at_any_map_end_unless_defective() {
+fn assert_key_stays_deleted(returned_with: impl Fn(u8) -> Pair) {
     assert_caught(&[(Defect::TrustCopiedHorizon, "the keys have the values")], |_| {
         (40..110).try_for_each(|keys| {
-            let mut pair = returned_follower(keys);
+            let mut pair = returned_with(keys);
             compact_follower(&mut pair, SMALL_MAP);
             pair.check(&pair.follower).map_err(|wrong| format!("{keys} keys: {wrong}"))
         })
     });
+}
+
+#[test]
+fn deleted_key_stays_deleted_at_any_map_end_unless_defective() {
+    assert_key_stays_deleted(returned_follower);
+}
+
+#[test]
+fn deleted_key_stays_deleted_in_a_mirror_unless_defective() {
+    assert_key_stays_deleted(|keys| returned(keys, Pair::mirror));
 }
 
 /// A reader that has just got the older records from this replica needs the time to reach them.
