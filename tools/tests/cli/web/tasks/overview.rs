@@ -71,7 +71,8 @@ fn each_user_has_a_sample_of_permitted_things() {
     let overview = reader.get("/").text();
     assert!(text(&overview, "verdict").starts_with("Your user has no right"), "{overview}");
     assert!(!text(&overview, "verdict").contains("(7)"), "{overview}");
-    assert_eq!(links(&overview, "sections"), ["/", "/topics", "/groups", "/transactions"]);
+    let sections = ["/", "/topics", "/groups", "/transactions", "/schemas"];
+    assert_eq!(links(&overview, "sections"), sections);
     assert!(!overview.contains(&secured.broker.address), "{overview}");
 }
 
