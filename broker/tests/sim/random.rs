@@ -141,6 +141,14 @@ fn few_histories_with_mirrors() {
     run(2..4, setup.with_queue().with_tiering()).assert_occurred(&[RemoteReadOfQueue]);
 }
 
+/// In the first history that batch is the empty batch of a transaction. In the second history a new leader seems to be empty.
+#[test]
+fn mirror_follows_a_log_start_inside_a_batch() {
+    for seed in [1267, 2416] {
+        run(seed..seed + 1, Setup::default().with_mirror());
+    }
+}
+
 #[test]
 #[ignore = "slow: tries many cases"]
 fn histories() {

@@ -198,7 +198,10 @@ pub fn cut_below(offset: Offset, batches: Bytes) -> Bytes {
         return batches;
     }
     let delta = i32::try_from(header.last_offset().since(offset)).unwrap_or(i32::MAX);
-    let (_, cut) = offsets_only(offset, delta, header.leader_epoch, header.attributes);
+    // The rest has no producer, so it belongs to no transaction.
+    let plain = Attributes::default();
+    let attributes = if header.attributes.is_lost() { plain.with_lost() } else { plain };
+    let (_, cut) = offsets_only(offset, delta, header.leader_epoch, attributes);
     [&cut[..], &batches[header.total_bytes()..]].concat().into()
 }
 

@@ -28,6 +28,9 @@ pub(super) struct Reading {
     /// `None` once the source has confirmed it.
     overlap: Option<Overlap>,
     source_start: Offset,
+    /// The source's end in the last lookup. No batch spans it, whereas the high watermark of a new
+    /// leader may be a log start inside a batch.
+    looked_up_end: Offset,
     next: Next,
 }
 
@@ -37,7 +40,7 @@ enum Next {
     /// The source's high watermark is below the mirror's end. Only a fetch at that end tells a
     /// truncated log from a new leader.
     ProbeEnd,
-    /// The source has called this offset out of range.
+    /// The source has called this offset out of range, or seems to be empty beyond it.
     Bounds(Offset),
 }
 
@@ -84,6 +87,7 @@ impl Reading {
             end: mirror_end,
             overlap: Some(overlap),
             source_start: Offset::ZERO,
+            looked_up_end: Offset::ZERO,
             next: Next::Fetch,
         }
     }
@@ -134,7 +138,7 @@ impl Reading {
 
     fn take_bounds(&mut self, refused: Offset, start: Offset, end: Offset) -> Result<(), Fault> {
         if refused < start {
-            (self.position, self.source_start) = (start, start);
+            (self.position, self.source_start, self.looked_up_end) = (start, start, end);
             return Ok(());
         }
         if self.is_comparing() && end < refused && refused <= self.end {
@@ -203,6 +207,10 @@ impl Reading {
         }
         // A gap needs the batch behind it, because the log start may lie inside that batch.
         let is_empty = watermark <= self.source_start && self.end < self.source_start;
+        if first.is_none() && is_empty && self.looked_up_end != self.source_start {
+            self.next = Next::Bounds(self.end);
+            return Ok(None);
+        }
         let Some(first) = first.or(is_empty.then_some(self.source_start)) else { return Ok(None) };
         piece.end = piece.end.max(first);
         piece.batches = batches.slice(..length);

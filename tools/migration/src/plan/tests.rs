@@ -80,6 +80,54 @@ fn merged_empty_batch_is_cut_at_the_mirrors_end() {
     assert!(planner.progress(NOW).is_unverified, "the overlap is compacted away");
 }
 
+/// A planner whose source has deleted all records of the mirror, and ends at `end`.
+fn overtaken(start: i64, end: i64) -> Planner {
+    let (log_start, high_watermark) = (Offset::new(start), Offset::new(end));
+    let mut planner = Planner::default();
+    assert_eq!(planner.poll_target(NOW), Some(TargetRequest::Confirm));
+    planner.target_answered(NOW, mirror(2, 2));
+    answer(&mut planner, SourceAnswer::OutOfRange);
+    answer(&mut planner, SourceAnswer::Bounds { log_start, high_watermark });
+    planner
+}
+
+/// Confirms and deletes as the planner asks, and returns its next append.
+fn next_append(planner: &mut Planner) -> Option<TargetRequest> {
+    loop {
+        match planner.poll_target(NOW)? {
+            TargetRequest::Confirm => planner.target_answered(NOW, mirror(2, 2)),
+            TargetRequest::Delete { .. } => planner.target_answered(NOW, TargetAnswer::Deleted),
+            request => return Some(request),
+        }
+    }
+}
+
+#[test]
+fn cut_empty_batch_belongs_to_no_transaction() {
+    let empty = |base, delta, attributes| {
+        offsets_only(Offset::new(base), delta, LeaderEpoch::FIRST, attributes).1.to_vec()
+    };
+    let (plain, mut planner) = (Attributes::default(), overtaken(5, 7));
+    answer(&mut planner, fetched(&[empty(4, 2, plain.with_transactional())], 7));
+    assert_eq!(next_append(&mut planner), Some(append(2, &[empty(5, 1, plain)], 7)));
+}
+
+#[test]
+fn gap_without_a_batch_needs_a_lookup_of_the_end() {
+    let mut planner = overtaken(5, 5);
+    answer(&mut planner, fetched(&[], 5));
+    assert_eq!(next_append(&mut planner), Some(append(2, &[], 5)));
+
+    let mut planner = overtaken(5, 7);
+    answer(&mut planner, fetched(&[], 5));
+    assert_eq!(next_append(&mut planner), None);
+    let (log_start, high_watermark) = (Offset::new(5), Offset::new(7));
+    let lookup = answer(&mut planner, SourceAnswer::Bounds { log_start, high_watermark });
+    assert_eq!(lookup, SourceRequest::Bounds);
+    answer(&mut planner, fetched(&[batch(4, "abc")], 7));
+    assert_eq!(next_append(&mut planner), Some(append(2, &[batch(4, "abc")], 7)));
+}
+
 #[test]
 fn bad_batch_stops_behind_the_good_batches() {
     let changed = |position: usize, byte| {
