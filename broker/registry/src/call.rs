@@ -74,11 +74,11 @@ pub(crate) enum Action {
 /// The work for a call, by which the driver chooses a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cost {
-    /// It finds one entry.
+    /// The call looks up one entry.
     Brief,
-    /// It may visit all versions.
+    /// The call may visit all versions.
     Scanning,
-    /// It may parse a schema, which needs a large stack.
+    /// The call may parse a schema, which needs a large stack.
     Parsing,
 }
 

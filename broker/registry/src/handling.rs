@@ -38,7 +38,7 @@ pub enum Step {
 pub struct Change {
     /// The decision holds only while the log ends here.
     pub log_end: Offset,
-    /// They fit into one batch, and must be appended as such.
+    /// The records must be appended as one batch, and always fit into a batch.
     pub records: Vec<Record>,
     /// The change in words.
     pub summary: String,

@@ -51,7 +51,7 @@ impl fmt::Display for Origin {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Mirror(Origin),
-    /// It was a mirror until this leader epoch.
+    /// The topic was a mirror until this leader epoch.
     Promoted(LeaderEpoch),
     Own,
 }

@@ -14,7 +14,7 @@ use crate::brokers::{Cluster, in_sync, place, voters};
 
 /// Its values are its offsets.
 const COUNTED: &str = "counted";
-/// It is compacted, and has committed and aborted transactions.
+/// A compacted topic with committed and aborted transactions.
 const LEDGER: &str = "ledger";
 const GROUP: &str = "readers";
 const PAUSE: Duration = Duration::from_millis(20);
