@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use thalweg_protocol::native::{CopiedPartition, CopyOffsetsRequest};
 use thalweg_protocol::{Offset, PartitionIndex, TimestampMs};
 
-use super::groups::{commit_error, failed, lookup_error};
+use super::groups::{commit_result, lookup_error};
 use super::{Admin, name};
 use crate::consumer::CommitError;
 
@@ -94,10 +94,6 @@ impl Admin {
             .router
             .ask_coordinator(&operation, group, &request, |answer, _| Ok(answer.topics))
             .await;
-        let failed = failed(answered.map_err(|error| commit_error(group, error))?, &names);
-        if failed.is_empty() {
-            return Ok(());
-        }
-        Err(CommitError::Partitions { group: group.to_owned(), failed, of: count })
+        commit_result(group, answered, &names, count)
     }
 }

@@ -281,13 +281,8 @@ impl Admin {
         let answered = self
             .router
             .ask_coordinator(&operation, group, &request, |answer, _| Ok(answer.topics))
-            .await
-            .map_err(|error| commit_error(group, error))?;
-        let failed = failed(answered, &names);
-        if failed.is_empty() {
-            return Ok(());
-        }
-        Err(CommitError::Partitions { group: group.to_owned(), failed, of: count })
+            .await;
+        commit_result(group, answered, &names, count)
     }
 
     /// The offsets by the ids of their topics, and the name of each id.
@@ -376,12 +371,15 @@ impl Admin {
     }
 }
 
-pub(super) fn failed(
-    answered: Vec<GroupTopicResult>,
+/// Fails unless the coordinator has accepted all `count` offsets.
+pub(super) fn commit_result(
+    group: &str,
+    answered: Result<Vec<GroupTopicResult>, AdminError>,
     names: &BTreeMap<TopicId, TopicName>,
-) -> Vec<FailedCommit> {
+    count: usize,
+) -> Result<(), CommitError> {
     let mut failed = Vec::new();
-    for topic in answered {
+    for topic in answered.map_err(|error| commit_error(group, error))? {
         let Some(name) = names.get(&topic.topic) else {
             continue;
         };
@@ -392,7 +390,10 @@ pub(super) fn failed(
             }
         }
     }
-    failed
+    if failed.is_empty() {
+        return Ok(());
+    }
+    Err(CommitError::Partitions { group: group.to_owned(), failed, of: count })
 }
 
 fn missing(group: &str, error: ApiError) -> DescribedGroup {

@@ -6,7 +6,7 @@ use thalweg_protocol::native::{
 };
 
 use super::group_details::GroupDetails;
-use super::groups::{ResetTo, commit_error, failed, lookup_error};
+use super::groups::{ResetTo, commit_result, lookup_error};
 use super::{Admin, refused};
 use crate::consumer::{CommitError, CommitOffset, StartAt};
 use crate::error::AdminError;
@@ -108,11 +108,7 @@ impl Admin {
             .router
             .ask_coordinator(&operation, group, &request, |answer, _| Ok(answer.topics))
             .await;
-        let failed = failed(answered.map_err(|error| commit_error(group, error))?, &names);
-        if failed.is_empty() {
-            return Ok(());
-        }
-        Err(CommitError::Partitions { group: group.to_owned(), failed, of: count })
+        commit_result(group, answered, &names, count)
     }
 
     /// Describes a queue. Fails with [`ErrorCode::GroupKind`] for a group of another kind.
