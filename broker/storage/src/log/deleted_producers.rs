@@ -3,6 +3,8 @@
 //! Most snapshots only shorten the next start, because the batches contain the same. That ends with the batches: from then
 //! on a snapshot is the only place where their producers are known. It is on stable storage before the first segment is
 //! removed, and stays until a later deletion replaces it. It is the oldest one in the folder.
+//!
+//! Deleted batches that stay in their segment get a snapshot, too, because no other replica can repair them.
 
 use std::io;
 
@@ -32,6 +34,34 @@ impl Log {
             Err(error) if is_full(&error) => Ok(false),
             Err(error) => Err(self.failed("write", &self.path_of(end, FileKind::Snapshot), error)),
         }
+    }
+
+    /// Writes a snapshot at the local start if that lies inside a segment, so that a start need not replay deleted batches.
+    pub(super) fn snapshot_local_start(&self) -> Result<(), LogError> {
+        let (start, segments) = (self.local_start(), self.shared.segments.load());
+        let is_inside = segments.get(0).is_some_and(|first| first.base_offset() < start);
+        if !is_inside || !self.has_producers() || self.shared.dir.is_full() {
+            return Ok(());
+        }
+        let snapshots = self.shared.snapshot_offsets().unwrap_or_default();
+        if snapshots.iter().filter(|at| **at >= start).count() >= SNAPSHOTS_KEPT {
+            // A start takes a later snapshot, and the replay up to the local start might read a whole segment.
+            return Ok(());
+        }
+        // Records that cannot be read must not prevent their own deletion.
+        let Ok(producers) = self.producers_below(start) else { return Ok(()) };
+        match self.write_snapshot(start, &producers) {
+            Err(error) if !is_full(&error) => {
+                return Err(self.failed("write", &self.path_of(start, FileKind::Snapshot), error));
+            }
+            _ => self.remove_old_snapshots(),
+        }
+        Ok(())
+    }
+
+    /// Whether a snapshot of this log would have any content.
+    pub(super) fn has_producers(&self) -> bool {
+        !self.producers.is_empty() || self.producers.has_origin_or_seal()
     }
 
     /// The producers with batches below `end`, where the log begins or will begin.

@@ -39,10 +39,10 @@ impl Log {
         }
         self.shared.dir.before_delete()?;
         self.raise_log_start(to)?;
-        if self.shared.dir.is_full() || self.active.position >= ROLLED_BYTES_MIN {
-            return self.remove_deleted();
-        }
-        self.remove_closed()
+        let may_roll = self.shared.dir.is_full() || self.active.position >= ROLLED_BYTES_MIN;
+        let removed = if may_roll { self.remove_deleted() } else { self.remove_closed() }?;
+        self.snapshot_local_start()?;
+        Ok(removed)
     }
 
     /// Deletes segments that the topic's retention no longer keeps, and that lie below the high watermark.
@@ -101,8 +101,7 @@ impl Log {
     }
 
     fn raise_log_start(&self, to: Offset) -> Result<(), LogError> {
-        let has_producers = !self.producers.is_empty() || self.producers.has_origin_or_seal();
-        if self.reader().synced_end() < to && has_producers {
+        if self.reader().synced_end() < to && self.has_producers() {
             // After a power loss the log would continue at its start without the producers of the lost batches.
             let folder = &self.shared.partition_dir.path;
             self.reader().sync().map_err(|error| self.failed("sync", folder, error))?;

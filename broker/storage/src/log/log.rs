@@ -250,7 +250,7 @@ impl Log {
         }
     }
 
-    fn remove_old_snapshots(&self) {
+    pub(super) fn remove_old_snapshots(&self) {
         // Old snapshots do no harm.
         let snapshots = self.shared.snapshot_offsets().unwrap_or_default();
         let segments = self.shared.segments.load();

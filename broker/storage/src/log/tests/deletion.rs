@@ -33,6 +33,44 @@ fn producer_of_deleted_batches_continues_after_power_loss() {
     assert_eq!(it.produce(3).unwrap().base_offset, offset(3));
 }
 
+/// Deleted batches stay in their segment, where no repair reaches them. A start that met damage there forgot their producer.
+#[test]
+fn producer_of_deleted_batches_continues_after_damage() {
+    let damages: [fn(&Fixture, &Path); 2] = [
+        |it, segment| it.disk.open(segment).unwrap().set_length(0).unwrap(),
+        |it, segment| {
+            let length = it.disk.open(segment).unwrap().length().unwrap();
+            it.disk.flip_bit(segment, usize::try_from(length).unwrap() - 1, 0).unwrap();
+        },
+    ];
+    for (damage, has_snapshot) in damages.into_iter().flat_map(|it| [(it, true), (it, false)]) {
+        let mut it = Fixture::new();
+        it.produce(0).unwrap();
+        it.produce(3).unwrap();
+        it.delete(6);
+        if !has_snapshot {
+            it.disk.remove(&it.path(6, FileKind::Snapshot)).unwrap();
+        }
+        damage(&it, &it.path(0, FileKind::Log));
+        it.restart_by_checkpoints(SimDisk::kill);
+        let retry = sequenced(3, 10, ProducerId::new(9), ProducerEpoch::new(0), Sequence::new(3));
+        drop(it.log().append(&retry, LeaderEpoch::new(4), NOW));
+        let continues = it.produce(6).is_ok_and(|next| next.base_offset == offset(6));
+        assert_eq!(continues, has_snapshot);
+    }
+}
+
+/// Some applications delete records every few seconds.
+#[test]
+fn snapshots_of_local_starts_do_not_pile_up() {
+    let mut it = Fixture::new();
+    for batch in 0..10 {
+        it.produce(batch * 3).unwrap();
+        it.delete(i64::from(batch) * 3 + 3);
+    }
+    assert_eq!(it.log().shared.snapshot_offsets().unwrap(), [3, 24, 27, 30].map(offset));
+}
+
 /// Snapshots are taken all the time, and only the last ones are kept. The one with the deleted producers has to stay.
 #[test]
 fn later_snapshots_do_not_replace_the_deleted_producers() {
