@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::CompleteEnv;
 use thalweg_operations::failure::Failure;
 
@@ -17,6 +17,7 @@ use crate::context::ContextCommand;
 use crate::demo::DemoArgs;
 use crate::find::FindArgs;
 use crate::group::GroupCommand;
+use crate::help;
 use crate::log::LogCommand;
 use crate::logging;
 use crate::man;
@@ -68,12 +69,31 @@ pub(crate) struct Cli {
     command: Command,
 }
 
+// `--help` lists the commands in this order, under the headings of `help.rs`. A summary must fit
+// into its line there; details belong into a second paragraph.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run a broker; without options: one node on 127.0.0.1:9092, with its data in ./thalweg-data
+    /// Run a broker
+    ///
+    /// Without options: one node on 127.0.0.1:9092, with its data in ./thalweg-data.
     Serve(Box<ServeArgs>),
-    /// Ask the broker on this machine whether it is ready; the exit code is 1 if not
+    /// Ask the broker on this machine whether it is ready
+    ///
+    /// The exit code is 1 if it is not.
     Ready(ReadyArgs),
+    /// Show, check and upgrade the cluster; move replicas and leaders
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
+    /// Watch topics, groups, partitions and brokers live
+    Top(TopArgs),
+    /// Serve the web console and the HTTP API on this machine
+    ///
+    /// This works for any cluster, and with your rights.
+    Console(Box<ConsoleArgs>),
+    /// Inspect log files without a running broker
+    #[command(subcommand)]
+    Log(LogCommand),
+
     /// Create, list, describe, change and delete topics
     #[command(subcommand)]
     Topic(TopicCommand),
@@ -81,14 +101,20 @@ enum Command {
     Produce(Box<ProduceArgs>),
     /// Read records, to standard output
     Consume(Box<ConsumeArgs>),
-    /// Find records by key, header, field or text, and the groups that have passed them
+    /// Find records by key, header, field or text
+    ///
+    /// Each hit names the groups that have passed it.
     Find(Box<FindArgs>),
-    /// Publish chosen records again to another topic, as for dead letters
+    /// Publish chosen records again to another topic
     Republish(Box<RepublishArgs>),
-    /// List, register, check and import the schemas of the cluster's registry
+    /// List, register, check and import the schemas of the registry
     #[command(subcommand)]
     Schema(Box<SchemaCommand>),
-    /// List, describe, reset and delete consumer groups
+    /// List, describe and abort transactions
+    #[command(subcommand)]
+    Transaction(TransactionCommand),
+
+    /// List, describe, reset and delete consumer groups and queues
     #[command(subcommand)]
     Group(GroupCommand),
     /// Create and change queues, whose workers share single records
@@ -96,20 +122,18 @@ enum Command {
     Queue(Box<QueueCommand>),
     /// Run a command for each record of a queue
     Work(Box<WorkArgs>),
-    /// List, describe and abort transactions
-    #[command(subcommand)]
-    Transaction(TransactionCommand),
-    /// Show the cluster, move leaders, rebuild replicas
-    #[command(subcommand)]
-    Cluster(ClusterCommand),
-    /// Back up a running cluster, verify the backup, and restore it as a new cluster
+
+    /// Back up a running cluster; verify and restore the backup
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Copy a Kafka cluster or another Thalweg at the same offsets, to move here or to keep a standby
-    Migrate(Box<MigrateArgs>),
     /// Show, verify and attach the store of tiered topics
     #[command(subcommand)]
     Remote(RemoteCommand),
+    /// Copy a Kafka cluster or another Thalweg at the same offsets
+    ///
+    /// Use it to move here, or to keep a standby.
+    Migrate(Box<MigrateArgs>),
+
     /// Set up TLS and logins for a cluster, and renew its certificates
     #[command(subcommand)]
     Security(SecurityCommand),
@@ -122,22 +146,20 @@ enum Command {
     /// Limit the throughput and connections of users and clients
     #[command(subcommand)]
     Quota(Box<QuotaCommand>),
-    /// Watch a live cluster: topics by rate, groups by lag, the slowest partitions, brokers
-    Top(TopArgs),
-    /// Serve the web console and the HTTP API on this machine, for any cluster and with your rights
-    Console(Box<ConsoleArgs>),
-    /// Inspect log files without a running broker
-    #[command(subcommand)]
-    Log(LogCommand),
+
+    /// Publish real events through a broker that is killed meanwhile
+    ///
+    /// With --console, it runs a cluster to explore instead.
+    Demo(DemoArgs),
     /// Measure a broker, and for comparison this machine without one
     #[command(subcommand)]
     Bench(Box<BenchCommand>),
-    /// Publish real events through a broker that is killed and restarted; --console runs a cluster to explore
-    Demo(DemoArgs),
-    /// Store connections under names, and choose the one that commands use
+    /// Store connections under names, and choose one for commands
     #[command(subcommand)]
     Context(ContextCommand),
-    /// Print a script with which your shell completes commands, topics and groups
+    /// Print a script for completion in your shell
+    ///
+    /// Your shell then completes commands, topics and groups.
     #[command(after_help = INSTALL)]
     Completions {
         /// The shell
@@ -152,6 +174,14 @@ enum Command {
 }
 
 impl Cli {
+    /// Parses the arguments of this process. Prints the help or a usage error and exits, if they ask for that.
+    pub(crate) fn from_arguments() -> Self {
+        let mut command = help::with_headings(Self::command());
+        let mut matches = command.get_matches_mut();
+        Self::from_arg_matches_mut(&mut matches)
+            .unwrap_or_else(|error| error.format(&mut command).exit())
+    }
+
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
         if !matches!(self.command, Command::Serve(_) | Command::Top(_)) {
             logging::for_clients(self.verbose);

@@ -23,6 +23,7 @@ mod escape;
 mod exit;
 mod find;
 mod group;
+mod help;
 mod log;
 mod logging;
 mod man;
@@ -55,14 +56,12 @@ mod wrap;
 
 use std::process::ExitCode;
 
-use clap::Parser;
-
 use crate::cli::Cli;
 use crate::console::Console;
 
 fn main() -> ExitCode {
     cli::answer_shell();
-    let cli = Cli::parse();
+    let cli = Cli::from_arguments();
     let mut console = Console::new(cli.output);
     let result = signals::obey_as_first_process().and_then(|()| cli.run(&mut console));
     let flushed = console.flush().map_err(Into::into);

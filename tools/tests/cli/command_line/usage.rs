@@ -56,6 +56,32 @@ fn help_and_version_are_no_errors() {
 }
 
 #[test]
+fn help_lists_every_command_under_a_heading() {
+    let help = run(thalweg().arg("--help"), b"").good().stdout;
+    let (overview, _) = help.split_once("\nOptions:\n").unwrap();
+    // The description and the usage come first.
+    let sections: Vec<&str> = overview.split("\n\n").skip(2).collect();
+    assert_eq!(sections.len(), 6, "a heading has lost its first command: {help}");
+    let mut listed = Vec::new();
+    for section in sections {
+        let (heading, rows) = section.split_once('\n').unwrap();
+        assert!(heading.ends_with(':'), "{help}");
+        for row in rows.lines() {
+            assert!(row.len() <= 80, "move details into a second paragraph: {row}");
+            listed.extend(row.split_whitespace().next());
+        }
+    }
+
+    // Without a command, an option brings an error that names all commands.
+    let error = run(thalweg().arg("--verbose"), b"").stderr;
+    let (_, names) = error.split_once("[subcommands: ").unwrap();
+    let (names, _) = names.split_once(']').unwrap();
+    let expected: Vec<&str> =
+        names.split(", ").filter(|name| !["man", "help"].contains(name)).collect();
+    assert_eq!(listed, expected);
+}
+
+#[test]
 fn usage_errors_list_valid_values() {
     usage(&[], &["Usage: thalweg"]);
     usage(&["topik"], &["unrecognized subcommand 'topik'", "topic"]);

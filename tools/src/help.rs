@@ -1,0 +1,38 @@
+//! The overview of `thalweg --help`, which lists the commands under headings.
+//!
+//! Clap has headings only for options, so the list of commands is written into its template.
+
+use std::fmt::Write;
+
+use clap::Command;
+
+/// Each heading with the first command below it. The commands follow in the order of their
+/// declaration, so a new command appears under the heading of its neighbours.
+const HEADINGS: [(&str, &str); 6] = [
+    ("Brokers and clusters", "serve"),
+    ("Topics and records", "topic"),
+    ("Groups and queues", "group"),
+    ("Backups, tiered storage and migration", "backup"),
+    ("Security", "security"),
+    ("Trying, measuring and your shell", "demo"),
+];
+
+/// Changes the help of the top command, and nothing else.
+pub(crate) fn with_headings(top: Command) -> Command {
+    let (header, literal) = (top.get_styles().get_header(), top.get_styles().get_literal());
+    let shown = || top.get_subcommands().filter(|command| !command.is_hide_set());
+    let width = shown().map(|command| command.get_name().len()).max().unwrap_or_default();
+
+    let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
+    for command in shown() {
+        let name = command.get_name();
+        if let Some((heading, _)) = HEADINGS.iter().find(|(_, first)| *first == name) {
+            _ = writeln!(template, "\n{header}{heading}:{header:#}");
+        }
+        let summary = command.get_about().map(ToString::to_string).unwrap_or_default();
+        _ = writeln!(template, "  {literal}{name:width$}{literal:#}  {summary}");
+    }
+    _ = write!(template, "\n{header}Options:{header:#}\n{{options}}\n\n");
+    template.push_str("`thalweg help COMMAND` explains a command and its options.");
+    top.help_template(template)
+}
