@@ -8,31 +8,25 @@
 #
 #   backlog      12 partitions with lz4, in turn with MirrorMaker 2: rate, the copier's CPU time, and its peak memory
 #   delay        the time from a send to a consumer of the mirror while 10 MB/s arrive, against a consumer of the source
-#   promotion    100 partitions that have caught up, against the goal
-#   idle         the copier's CPU time for 10,000 idle partitions, against the goal
+#   promotion    100 partitions that have caught up
+#   idle         the copier's CPU time for 10,000 idle partitions
 #
 # A backlog is measured from its first copied record on, which leaves out the start of MirrorMaker's JVM. Needs Java, Maven and curl.
 set -euo pipefail
 shopt -s inherit_errexit
-export LC_ALL=C.UTF-8
 cd "$(dirname "$0")/.."
+source benches/shared/run.sh
 source scripts/kafka/dump-tool/kafka.sh
 # shellcheck source=/dev/null # lint/exempt.txt lists it
 source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
-source benches/peers/ratios.sh
 
-mib=${MIB:-1500} length=${LENGTH:-10} rounds=${ROUNDS:-2}
-read -r -a rows <<<"${ROWS:-backlog delay promotion}"
-thalweg=${THALWEG:-target/release/thalweg}
+require_numbers MIB LENGTH
+select_rows 'backlog delay promotion' idle
+mib=${MIB:-1500} length=${LENGTH:-5}
 copier='' kafka_address=''
 kafka_settings+=(offsets.topic.num.partitions=1)
 unset THALWEG_FROM_CONFIG THALWEG_FROM_TOKEN_FILE
-
-fail() {
-    echo "$1" >&2
-    exit 1
-}
 
 # workload <step of Workload.java> <arguments>...
 workload() {
@@ -68,7 +62,8 @@ write_mirror_maker_settings() {
 row_backlog() {
     local ours theirs
     workload fill backlog 12 "$mib"
-    for _ in $(seq "$rounds"); do
+    comparison "\`thalweg migrate\`" "MirrorMaker 2"
+    for _ in $(round_numbers); do
         start_target backlog
         sync -f "$work"
         read -r -a ours < <(workload copy "$work/copier.txt" "${migrate[@]}") || fail "$(cat "$work/copier.txt")"
@@ -80,9 +75,9 @@ row_backlog() {
             -cp "$kafka_jars/*" org.apache.kafka.connect.mirror.MirrorMaker "$work/mirror-maker.properties") ||
             fail "$(tail -n 20 "$work/copier.txt")"
         stop
-        note "backlog: MB/s of values, against MirrorMaker" "${ours[0]}" "${theirs[0]}"
-        note "backlog: the copier's CPU ms for a GB, against MirrorMaker" "${ours[1]}" "${theirs[1]}"
-        note "backlog: the copier's peak MiB, against MirrorMaker" "${ours[2]}" "${theirs[2]}"
+        compare "copying a backlog, MB/s" "${ours[0]}" "${theirs[0]}"
+        compare "the copier's CPU time for a GB, ms" "${ours[1]}" "${theirs[1]}"
+        compare "the copier's peak memory, MiB" "${ours[2]}" "${theirs[2]}"
     done
 }
 
@@ -90,56 +85,50 @@ row_delay() {
     local delays
     start_target live
     start_copier
-    read -r -a delays < <(workload follow "$length") || fail "$(cat "$work/copier.txt")"
+    workload follow "$length" "${ROUNDS:-3}" >"$work/delays.txt" || fail "$(cat "$work/copier.txt")"
     stop
-    note "following 10 MB/s: median ms, against the source" "${delays[0]}" "${delays[2]}"
-    note "following 10 MB/s: p99 ms, against the source" "${delays[1]}" "${delays[3]}"
+    comparison "at the mirror" "at the source"
+    while read -r -a delays; do
+        compare "from a send to a consumer at 10 MB/s: p50, ms" "${delays[0]}" "${delays[2]}"
+        compare "from a send to a consumer at 10 MB/s: p99, ms" "${delays[1]}" "${delays[3]}"
+    done <"$work/delays.txt"
 }
 
 row_promotion() {
-    local began
     workload fill wide 100 10
-    for _ in $(seq "$rounds"); do
+    table figure result
+    for _ in $(round_numbers); do
         start_target wide
-        "${migrate[@]}" --once >"$work/output.txt" 2>&1 || fail "$(cat "$work/output.txt")"
+        quietly "${migrate[@]:1}" --once
         start_copier
-        began=${EPOCHREALTIME/./}
-        "$thalweg" migrate promote wide --yes --from "$kafka_address" --broker "$thalweg_address" >"$work/output.txt" 2>&1 ||
-            fail "$(cat "$work/output.txt")"
-        note "promoting 100 partitions: ms, against the goal" $(((${EPOCHREALTIME/./} - began) / 1000)) 5000
+        note "promoting 100 partitions, ms" \
+            "$(milliseconds quietly migrate promote wide --yes --from "$kafka_address" --broker "$thalweg_address")"
         stop
     done
 }
 
-cpu_ticks() { awk '{ print $14 + $15 }' "/proc/$copier/stat"; }
-
 row_idle() {
-    local topic before
+    local topic
     for topic in $(seq 10); do workload fill "idle-$topic" 1000 1; done
     start_target 'idle-.*'
-    "${migrate[@]}" --once >"$work/output.txt" 2>&1 || fail "$(cat "$work/output.txt")"
+    quietly "${migrate[@]:1}" --once
     start_copier
     # The copier first compares the last batch of each partition.
-    sleep $((2 * length))
-    before=$(cpu_ticks)
-    sleep "$length"
-    note "10,000 idle partitions: % of a core, against the goal" \
-        "$(awk "BEGIN { print ($(cpu_ticks) - $before) * 100 / $(getconf CLK_TCK) / $length }")" 5
+    sleep $((4 * length))
+    table figure result
+    for _ in $(round_numbers); do
+        note "the copier's CPU time for 10,000 idle partitions, % of a core" "$(idle_percents "$length" "$copier")"
+    done
     stop
 }
 
-for row in "${rows[@]}"; do
-    declare -F "row_$row" >/dev/null || fail "ROWS names \"$row\"; allowed are backlog, delay, promotion and idle"
-done
-[ -n "${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
-fetch_kafka || fail "$0: did not run: $missing"
-mkdir -p target/bench-migration
-work=$(mktemp -d "$PWD/target/bench-migration/run-XXXXXX")
+fetch_kafka || fail "did not run: $missing"
+begin_run migration
 trap 'stop || true; stop_kafka; rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
 
 # The workload waits until Kafka answers.
 start_kafka_broker 1 "$(free_port)" 1
 javac -d "$work/classes" -cp "$kafka_jars/*" benches/migration/Workload.java
 for row in "${rows[@]}"; do "row_$row"; done
-print_ratios result control 1
+remark "The source and MirrorMaker are those of Kafka $kafka_version."
+print_tables

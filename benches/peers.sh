@@ -31,14 +31,14 @@
 #   - In a queue, each NATS worker pulls from one stream, and does not wait for the confirmation of its acknowledgements.
 #   - Rows without a fair equivalent are left out: batches of 16 KB, 1,000 partitions, transactions and `production`.
 #
-# If a side does not start, or its client fails or misses the deadline of a round, the tables give the reason. The other side
+# If a side does not start, or its client fails or misses the deadline of a round, a remark gives the reason. The other side
 # and the other rows still run, and the exit status is 1. DEADLINE_SECONDS replaces the deadline of a little over four minutes.
 #
 # peers/rounds.sh says when brokers count as warm, and when a rate counts as sustained.
-# The tables are left in target/bench-peers/table.md, and the figures of every round in rounds.txt beside it.
+# The figures of every round, also of the warm-up, are left in target/bench-peers/rounds.txt.
 set -euo pipefail
-export LC_ALL=C.UTF-8
 cd "$(dirname "$0")/.."
+source benches/shared/run.sh
 source scripts/kafka/dump-tool/kafka.sh
 source scripts/kafka/librdkafka/build.sh
 source benches/peers/kafka-broker.sh
@@ -50,14 +50,7 @@ source benches/peers/rounds.sh
 source benches/peers/table.sh
 source benches/peers/production.sh
 
-refuse() {
-    echo "bench-peers: $1" >&2
-    exit 2
-}
-
-for setting in ROUND_MS RECORDS DEADLINE_SECONDS; do
-    [[ ${!setting:-1} =~ ^[1-9][0-9]*$ ]] || refuse "$setting is \"${!setting}\"; expected a whole number above 0"
-done
+require_numbers ROUND_MS RECORDS DEADLINE_SECONDS
 case ${PEER:-kafka} in
     kafka) peer=kafka clients=${CLIENTS:-same} ;;
     nats) peer=nats clients=${CLIENTS:-own} ;;
@@ -123,8 +116,8 @@ selected_clients() {
     if selects_production; then echo c; fi
 }
 
-# compare <brokers> <rows>...: measures the rows that are selected.
-compare() {
+# compare_sides <brokers> <rows>...: measures the rows that are selected.
+compare_sides() {
     local brokers=$1 row side
     for row in "${@:2}"; do
         select_row "$row" || continue
@@ -143,21 +136,20 @@ prepare_programs() {
         if fetch_kafka; then
             build_java_client
         elif [ "$peer" = kafka ]; then
-            echo "bench-peers: did not run: $missing" >&2
-            exit 1
+            fail "did not run: $missing"
         fi
     fi
     [[ $clients = own || $selected != *c* ]] || build_c_clients
     case $peer in
         kafka) version_of[kafka]="Kafka $kafka_version" ;;
         nats)
-            command -v go >/dev/null || { echo "bench-peers: did not run: no go" >&2; exit 1; }
+            command -v go >/dev/null || fail "did not run: no go"
             build_nats
             version_of[nats]="NATS $("$nats_programs/nats-server" --version | sed 's/.* v//')"
             ;;
-        baseline) binary_of[baseline]=$PEER version_of[baseline]="The baseline $PEER ($("$PEER" --version))" ;;
+        baseline) binary_of[baseline]=$PEER version_of[baseline]="$PEER ($("$PEER" --version))" ;;
     esac
-    binary_of[thalweg]=$thalweg version_of[thalweg]=$("$thalweg" --version)
+    binary_of[thalweg]=$thalweg
 }
 
 # Both sides get the same certificate, and AES-128-GCM, which is Thalweg's choice and faster than Java's.
@@ -173,31 +165,26 @@ use_tls() {
     thalweg_options=(--set "tls.cert_file=$keys/127.0.0.1/broker.pem" --set "tls.ca_file=$CA_FILE")
 }
 
-[[ $clients =~ ^(same|own)$ ]] || refuse "CLIENTS is \"$clients\"; allowed is same or own"
-[[ $peer != nats || $clients = own ]] || refuse "NATS does not speak Kafka's protocol, so PEER=nats needs CLIENTS=own"
-[[ -z ${TLS:-} || $clients = same ]] || refuse "TLS needs CLIENTS=same, and a peer other than NATS"
+[[ $clients =~ ^(same|own)$ ]] || fail "CLIENTS is \"$clients\"; allowed is same or own"
+[[ $peer != nats || $clients = own ]] || fail "NATS does not speak Kafka's protocol, so PEER=nats needs CLIENTS=own"
+[[ -z ${TLS:-} || $clients = same ]] || fail "TLS needs CLIENTS=same, and a peer other than NATS"
 [[ $peer != baseline || ($PEER = */* && -f $PEER && -x $PEER) ]] ||
-    refuse "PEER is \"$PEER\"; allowed is kafka, nats, or the path of a Thalweg binary, such as ./thalweg"
+    fail "PEER is \"$PEER\"; allowed is kafka, nats, or the path of a Thalweg binary, such as ./thalweg"
 selected=$(selected_clients)
-[ -n "$selected" ] || { echo "bench-peers: no row for this peer and these clients has a name like ${ROWS:-}" >&2; exit 1; }
-[ -n "${NO_BUILD:-}${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
-thalweg=${THALWEG:-target/release/thalweg}
+[ -n "$selected" ] || fail "no row for this peer and these clients has a name like ${ROWS:-}"
 if selects_production; then check_production_settings; fi
 
-results=$PWD/target/bench-peers
-mkdir -p "$results"
+begin_run peers
 : >"$results/rounds.txt"
 # The trap has its own name for the folder, because `work` is a side's folder while that side starts.
-run_folder=$(mktemp -d "$results/run-XXXXXX")
-work=$run_folder
+run_folder=$work
 trap 'work=$run_folder; stop_production_client; discard_sides; rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
 
 [ -z "${TLS:-}" ] || use_tls
 prepare_programs
-compare 1 "${one_broker[@]}"
-compare 3 "${three_brokers[@]}"
+compare_sides 1 "${one_broker[@]}"
+compare_sides 3 "${three_brokers[@]}"
 if selects_production; then compare_production; fi
-echo
-cat "$results/table.md"
-[ -z "$failure_rows" ]
+remark_on_programs
+print_tables
+[ "$failure_count" = 0 ]

@@ -1,33 +1,21 @@
 #!/usr/bin/env bash
 # Measures a search by key against a full scan, both with a cold cache, and producing with the key index on and off in turn.
 #
-#   benches/search.sh                 a topic of 10 GiB; takes about ten minutes, and 11 GiB of disk
+#   benches/search.sh                 a topic of 10 GiB; takes about three minutes, and 11 GiB of disk
 #   THALWEG=PATH benches/search.sh    this binary instead of a new release build
 #   SIZE=64MiB ROUNDS=1 benches/search.sh    less of everything: to see whether it works
 #
-# Records have 1 KiB and distinct keys, in PARTITIONS partitions (4). A round of producing writes a fifth of SIZE.
+# Records have 1 KiB and distinct keys, in PARTITIONS partitions (4). A round of producing writes a tenth of SIZE.
 # A search by key has one hit, and reads its whole batch of up to 1 MiB.
-# Times include the start of the client. The table has the median of the rounds for each figure, its control and their ratio.
+# Times include the start of the client.
 set -euo pipefail
-export LC_ALL=C.UTF-8
 cd "$(dirname "$0")/.."
+source benches/shared/run.sh
 
-size=${SIZE:-10GiB} rounds=${ROUNDS:-5} partitions=${PARTITIONS:-4}
+require_numbers PARTITIONS
+size=${SIZE:-10GiB} rounds=${ROUNDS:-3} partitions=${PARTITIONS:-4}
 records=$(($(numfmt --from=auto "${size%B}") / 1024))
-[ -n "${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
-thalweg=${THALWEG:-target/release/thalweg}
-mkdir -p target/bench-search
-work=$(mktemp -d "$PWD/target/bench-search/run-XXXXXX")
 pid=
-trap 'stop_broker; rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
-
-fail() {
-    echo "$1" >&2
-    exit 1
-}
-
-quietly() { "$thalweg" "$@" >"$work/output.txt" 2>"$work/errors.txt" || fail "$(cat "$work/errors.txt")"; }
 
 # start_broker <rate of the indexer> <its interval>: sets pid, metrics and THALWEG_BROKER.
 start_broker() {
@@ -72,34 +60,32 @@ await_indexes() {
 # The bytes that the broker has read from the disk, including those that the kernel has read ahead.
 disk_bytes() { awk '/^read_bytes/ { print $2 }' "/proc/$pid/io"; }
 
-# cold_search <expected hits> <options>...: sets milliseconds, counted_bytes and read_from_disk.
+# cold_search <expected hits> <options>...: sets took in milliseconds, and counted and read_from_disk in MB.
 cold_search() {
-    local began before end
+    local before end
     # The kernel keeps the pages that a process has mapped, so each search gets a new broker.
     start_broker 0 10s
     quietly find stored --key none --until 0
     sync -f "$work"
     find "$work/data" -type f -exec dd if={} iflag=nocache count=0 status=none \;
-    before=$(disk_bytes) began=$(date +%s%N)
-    quietly find stored "${@:2}" --bytes-max 1024GiB --no-groups --output json
-    milliseconds=$(awk "BEGIN { print ($(date +%s%N) - $began) / 1e6 }") read_from_disk=$(($(disk_bytes) - before))
+    before=$(disk_bytes)
+    took=$(milliseconds quietly find stored "${@:2}" --bytes-max 1024GiB --no-groups --output json)
+    read_from_disk=$(calculate "($(disk_bytes) - $before) / 1e6")
     end=$(tail -n 1 "$work/output.txt")
     [[ $end == *'"complete":true'* && $end == *"\"hits\":$1,"* ]] || fail "expected a complete search with $1 hits: $end"
-    counted_bytes=$(grep -o '"read_bytes":[0-9]*' <<<"$end" | cut -d : -f 2)
-    [ "$read_from_disk" -gt 0 ] || fail "the search has read nothing from a disk; $work must not be in memory"
+    counted=$(calculate "$(grep -o '"read_bytes":[0-9]*' <<<"$end" | cut -d : -f 2) / 1e6")
+    [ "$read_from_disk" != 0 ] || fail "the search has read nothing from a disk; $work must not be in memory"
     stop_broker
 }
 
 # produce_rate <rate of the indexer>: sets rate, in MB/s. With a short interval, the indexer works during the whole run.
 produce_rate() {
-    local began
     rm -rf "$work/data"
     start_broker "$1" 100ms
     quietly topic create live --partitions "$partitions"
     sync -f "$work"
-    began=$(date +%s%N)
-    quietly produce live --key-separator : --file "$work/lines.txt"
-    rate=$(awk "BEGIN { print $((records / 5)) * 1024 * 1000 / ($(date +%s%N) - $began) }")
+    took=$(milliseconds quietly produce live --key-separator : --file "$work/lines.txt")
+    rate=$(calculate "$((records / 10)) * 1.024 / $took")
     [ "$1" = 0 ] || await_first_run
     stop_broker
 }
@@ -112,15 +98,6 @@ await_first_run() {
     fail "the indexer has read nothing; use a larger SIZE"
 }
 
-# note <name> <figure> <control>
-note() { printf '%s\t%s\t%s\t%s\n' "$1" "$2" "$3" "$(awk "BEGIN { print $2 / $3 }")" | tee -a "$work/rounds.txt" >&2; }
-
-# median <name> <column>
-median() {
-    awk -F '\t' -v name="$1" -v column="$2" '$1 == name { print $column }' "$work/rounds.txt" |
-        sort -g | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }'
-}
-
 measure_searches() {
     local round scan
     start_broker 16GiB 200ms
@@ -128,14 +105,15 @@ measure_searches() {
     lines "$records" | quietly produce stored --key-separator :
     await_indexes
     stop_broker
+    comparison "full scan of $size" "by key"
     for round in $(seq "$rounds"); do
         # A header that no record has is the cheapest condition that needs a scan.
         cold_search 0 --header absent=1
-        scan=("$milliseconds" "$counted_bytes" "$read_from_disk")
+        scan=("$took" "$counted" "$read_from_disk")
         cold_search 1 --key "$(printf 'key-%09d' $((records * round / (rounds + 1))))"
-        note "scan, ms; control: a key (goal: 100)" "${scan[0]}" "$milliseconds"
-        note "scan, bytes that the broker counts; control: a key (goal: 5,000)" "${scan[1]}" "$counted_bytes"
-        note "scan, bytes from the disk; control: a key" "${scan[2]}" "$read_from_disk"
+        compare "time with the start of the client, ms" "${scan[0]}" "$took"
+        compare "read by the broker, MB" "${scan[1]}" "$counted"
+        compare "read from the disk, with the kernel's readahead, MB" "${scan[2]}" "$read_from_disk"
     done
 }
 
@@ -143,21 +121,20 @@ measure_producing() {
     local round setting
     local -A rates
     rm -rf "$work/data"
-    lines $((records / 5)) >"$work/lines.txt"
+    lines $((records / 10)) >"$work/lines.txt"
+    comparison result "without the index"
     for round in $(seq "$rounds"); do
         # The order alternates, so that a machine that gets slower favours neither side.
         for setting in $( ((round % 2)) && echo 0 64MiB || echo 64MiB 0); do
             produce_rate "$setting"
             rates[$setting]=$rate
         done
-        note "producing with the index, MB/s; control: without (goal: 0.97)" "${rates[64MiB]}" "${rates[0]}"
+        compare "producing with the key index, MB/s" "${rates[64MiB]}" "${rates[0]}"
     done
 }
 
+begin_run search
+trap 'stop_broker; rm -rf "$work"' EXIT
 measure_searches
 measure_producing
-printf '\n| figure | result | control | ratio |\n|---|--:|--:|--:|\n'
-cut -f 1 "$work/rounds.txt" | awk '!seen[$0]++' | while read -r name; do
-    printf '| %s | %.0f | %.0f | %.2f |\n' "$name" "$(median "$name" 2)" "$(median "$name" 3)" "$(median "$name" 4)"
-done
-echo "$size in $partitions partitions, $(nproc) cores, kernel $(uname -r), load $(cut -d ' ' -f 1 /proc/loadavg)"
+print_tables

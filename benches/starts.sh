@@ -1,175 +1,150 @@
 #!/usr/bin/env bash
-# Measures what a start, a stop, a kill and many partitions cost with the release build; takes about five minutes.
+# Measures the starts of brokers, and their memory and CPU time while they are idle.
 #
-#   benches/starts.sh                     everything
-#   benches/starts.sh idle many restart   only these parts; `cluster` has three brokers
-#   PARTITIONS=1000 GB=1 benches/starts.sh     less of everything
-#   THALWEG=/usr/bin/thalweg benches/starts.sh idle     this binary instead, such as the packaged binary
+#   benches/starts.sh                    all rows; takes about three minutes, and 3 GB of disk
+#   ROWS='idle many' benches/starts.sh   only these rows
+#   THALWEG=PATH benches/starts.sh       this binary instead of a new release build
+#   PARTITIONS=100 MB=20 IDLE_SECONDS=1 ROUNDS=1 benches/starts.sh    less of everything: to see whether it works
 #
-# Times run from the start of the process until /readyz says yes, asked every few milliseconds. A kill is SIGKILL; the page
-# cache survives it, so what is read at the next start comes from memory. Takes GB x 1.2 of disk in target/bench-starts.
+#   idle      a broker without topics
+#   many      a broker with 10,000 partitions
+#   restart   a kill right after 2,000 MB were written to 100 partitions
+#   cluster   three brokers, without topics and with 10,000 partitions
+#
+# A start lasts from the start of the process until /readyz says yes. A kill is SIGKILL; the page cache survives it, so the next
+# start reads from memory.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source benches/shared/run.sh
+# shellcheck source=/dev/null # lint/exempt.txt lists it
+source benches/peers/kafka-broker.sh
+source benches/peers/thalweg-broker.sh
 
-partitions=${PARTITIONS:-10000}
-gigabytes=${GB:-5}
+require_numbers PARTITIONS MB IDLE_SECONDS
+select_rows 'idle many restart cluster'
+partitions=${PARTITIONS:-10000} idle_seconds=${IDLE_SECONDS:-4} written_mb=${MB:-2000}
 topic_partitions=$((partitions < 1000 ? partitions : 1000))
-thalweg=${THALWEG:-target/release/thalweg}
-port=$((20000 + RANDOM % 20000)) http=$((40000 + RANDOM % 20000))
-pid=
+topics=$((partitions / topic_partitions))
+many=$(grouped $((topics * topic_partitions)))
+port=$(free_port) http=$(free_port) pid=''
 
-[ -n "${NO_BUILD:-}${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
-mkdir -p target/bench-starts
-work=$(mktemp -d "$PWD/target/bench-starts/run-XXXXXX")
-source benches/starts/cluster.sh
-trap 'end_broker KILL; end_cluster; rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
-export THALWEG_BROKER=127.0.0.1:$port
-
-seconds() { awk "BEGIN { printf \"%.3f\", ($(date +%s%N) - $1) / 1e9 }"; }
-
-# is_ready: asks /readyz.
+# Starts no process, so that it can be asked every few milliseconds.
 is_ready() {
     local line
     {
-        exec 3<>"/dev/tcp/127.0.0.1/$http" && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && read -r line <&3 && exec 3>&-
+        exec 3<>"/dev/tcp/127.0.0.1/$http" && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && read -r -t 60 line <&3 && exec 3>&-
     } 2>/dev/null && [[ $line == *" 200 "* ]]
 }
 
-# start_broker: sets pid, and took, the seconds until it was ready.
+# Sets `pid`, and `took` to the seconds until the broker was ready.
 start_broker() {
-    local began
-    began=$(date +%s%N)
-    "$thalweg" serve --data-dir "$work/data" --listen "127.0.0.1:$port" --http "127.0.0.1:$http" >>"$work/log.txt" 2>&1 &
+    local began=$EPOCHREALTIME deadline=$((SECONDS + 300))
+    export THALWEG_BROKER=127.0.0.1:$port
+    "$thalweg" serve --data-dir "$work/data" --listen "$THALWEG_BROKER" --http "127.0.0.1:$http" >>"$work/log.txt" 2>&1 &
     pid=$!
     until is_ready; do
-        kill -0 "$pid" 2>/dev/null || { echo "the broker ended:"; tail -5 "$work/log.txt"; exit 1; }
+        if ! kill -0 "$pid" 2>/dev/null || [ "$SECONDS" -ge "$deadline" ]; then
+            fail "the broker does not become ready: $(tail -n 5 "$work/log.txt")"
+        fi
         sleep 0.003
     done
-    took=$(seconds "$began")
+    took=$(calculate "$EPOCHREALTIME - $began")
 }
 
-# end_broker TERM|KILL: sets took, the seconds until the process was gone.
+# end_broker TERM|KILL
 end_broker() {
-    local began
-    began=$(date +%s%N)
-    [ -n "$pid" ] || return 0
-    kill "-$1" "$pid" 2>/dev/null || true
-    wait "$pid" 2>/dev/null || true
-    pid=
-    took=$(seconds "$began")
+    [ -z "$pid" ] || { kill "-$1" "$pid" && wait "$pid"; } 2>/dev/null || true
+    pid=''
 }
 
-# again TERM|KILL <what>: ends the broker, starts it, and says how long both took.
-again() {
-    local stopped
+# note_restart TERM|KILL <name>
+note_restart() {
     end_broker "$1"
-    stopped=$took
     start_broker
-    echo "  $2: ready after $took s (gone after $stopped s)"
+    note "$2" "$took"
 }
 
-ticks() {
-    local stat fields
-    stat=$(cat "/proc/$pid/stat")
-    read -r -a fields <<<"${stat##*) }"
-    echo $((fields[11] + fields[12]))
-}
-
-# standing <when>: memory, descriptors, maps, disk.
-standing() {
-    local resident anonymous
-    resident=$(awk '/^VmRSS/ { print int($2 / 1024) }' "/proc/$pid/status")
-    anonymous=$(awk '/^RssAnon/ { print int($2 / 1024) }' "/proc/$pid/status")
-    echo "  $1: $resident MiB resident, $anonymous of them anonymous; $(find "/proc/$pid/fd" | wc -l) descriptors," \
-        "$(wc -l <"/proc/$pid/maps") maps; $(du -sm "$work/data" | cut -f1) MiB on disk"
-}
-
-quiet() {
-    local before
-    before=$(ticks)
-    sleep 10
-    echo "  quiet for 10 s: $(($(ticks) - before)) hundredths of a second of CPU"
-}
-
-# load <topic> <partitions> <options>
-load() {
-    local topic=$1 count=$2
-    shift 2
-    "$thalweg" bench produce --broker "$THALWEG_BROKER" --no-control --topic "$topic" --partitions "$count" --warm-up 100ms \
-        --output json "$@" | grep -o '"records_per_second":[0-9.]*\|"p50":[0-9.]*\|"p99":[0-9.]*' | head -3 | tr '\n' ' '
-    echo
-}
-
-fresh() {
+discard_broker() {
     end_broker KILL
     rm -rf "$work/data"
-    start_broker
+    sync -f "$work"
 }
 
-idle() {
-    echo "idle broker, no topics"
-    fresh
-    echo "  first start: ready after $took s"
-    standing "then"
-    quiet
-    "$thalweg" topic create first -p 1 >/dev/null
-    again TERM "clean stop"
-    local began
-    end_broker TERM
-    began=$(date +%s%N)
-    start_broker
-    echo one | "$thalweg" produce first >/dev/null 2>&1
-    echo "  first record acknowledged $(seconds "$began") s after the start of the broker, its client's start included"
+# memory <field of /proc/PID/status>: in MiB.
+memory() { awk -v name="$1:" '$1 == name { print $2 / 1024 }' "/proc/$pid/status"; }
+
+# create_topics <options>...
+create_topics() {
+    local topic
+    for topic in $(seq "$topics"); do quietly topic create "t$topic" --partitions "$topic_partitions" --timeout 1min "$@"; done
 }
 
-many() {
-    local topic began
-    local paced=(--rate 19531 --linger 0ms --duration 4s)
-    echo "$partitions partitions"
-    fresh
-    "$thalweg" topic create one -p 1 -c durability=replicated >/dev/null
-    echo "  20 MB/s to one partition, of one: $(load one 1 "${paced[@]}")"
-    began=$(date +%s%N)
-    for topic in $(seq $((partitions / topic_partitions))); do
-        "$thalweg" topic create "t$topic" -p "$topic_partitions" -c durability=replicated >/dev/null
-    done
-    echo "  made in $(seconds "$began") s, $topic_partitions at a time"
-    standing "then"
-    quiet
-    echo "  20 MB/s to one partition, of all: $(load one 1 "${paced[@]}")"
-    echo "  20 MB/s over $topic_partitions of them: $(load t1 "$topic_partitions" "${paced[@]}" --spread record)"
-    again TERM "clean stop"
-    again KILL "kill, nothing new"
-    for topic in $(seq $((partitions / topic_partitions))); do
-        load "t$topic" "$topic_partitions" --records 100000 --record-size 256 --spread record >/dev/null
-    done
-    standing "all written to"
-    again KILL "kill"
-    again TERM "clean stop"
-    again TERM "clean stop, nothing new"
-    standing "then"
-}
+# produce <topic> <partitions> <options>...
+produce() { run_bench produce --topic "$1" --partitions "$2" --warm-up 0s --timeout 1min --no-control "${@:3}"; }
 
-restart() {
-    local durability writer records=$((gigabytes * 1000000000 / 1130))
-    for durability in synced replicated; do
-        echo "$gigabytes GB in 100 partitions, $durability"
-        fresh
-        "$thalweg" topic create r -p 100 -c "durability=$durability" >/dev/null
-        echo "  written: $(load r 100 --records "$records")"
-        again KILL "kill at once"
-        load r 100 --duration 6s --timeout 1s >"$work/load.txt" 2>&1 &
-        writer=$!
-        sleep 3
-        again KILL "kill under load"
-        wait "$writer" || true
-        again TERM "clean stop"
-        again KILL "kill, nothing new"
+row_idle() {
+    for _ in $(round_numbers); do
+        start_broker
+        note "an idle broker: first start, s" "$took"
+        sleep 1
+        note "an idle broker: resident memory, MiB" "$(memory VmRSS)"
+        note "an idle broker: the same without the mapped binary, MiB" "$(memory RssAnon)"
+        note "an idle broker: CPU time, % of a core" "$(idle_percents "$idle_seconds" "$pid")"
+        discard_broker
     done
 }
 
-for part in "${@:-idle many restart cluster}"; do
-    for each in $part; do "$each"; done
-done
-echo "$(nproc) cores, kernel $(uname -r), load $(cut -d' ' -f1 /proc/loadavg)"
+row_many() {
+    local topic
+    for _ in $(round_numbers); do
+        start_broker
+        note "$many partitions: creating them, s" "$(calculate "$(milliseconds create_topics --config durability=replicated) / 1000")"
+        for topic in $(seq "$topics"); do
+            produce "t$topic" "$topic_partitions" --records $((10 * topic_partitions)) --record-size 256 --spread record
+        done
+        note "$many partitions: resident memory once all were written to, MiB" "$(memory VmRSS)"
+        note_restart KILL "$many partitions: start after a kill, s"
+        note_restart TERM "$many partitions: start after a clean stop, s"
+        discard_broker
+    done
+}
+
+row_restart() {
+    local durability
+    for _ in $(round_numbers); do
+        for durability in synced replicated; do
+            start_broker
+            quietly topic create written --partitions 100 --config "durability=$durability"
+            produce written 100 --records $((written_mb * 1000000 / 1024))
+            note_restart KILL "\`$durability\`: start after a kill, $(grouped "$written_mb") MB just written to 100 partitions, s"
+            discard_broker
+        done
+    done
+}
+
+# note_idle_cluster <name>: the busiest broker is the controller.
+note_idle_cluster() {
+    for _ in $(round_numbers); do
+        note "$1" "$(idle_percents "$idle_seconds" "${thalweg_pids[@]}" | sort -g | tail -n 1)"
+    done
+}
+
+row_cluster() {
+    start_thalweg 3
+    export THALWEG_BROKER=$thalweg_address
+    sleep "$idle_seconds"
+    note_idle_cluster "the busiest of three idle brokers: CPU time, % of a core"
+    create_topics --replication-factor 3
+    # Followers create their logs after the leaders.
+    sleep $((2 * idle_seconds))
+    note_idle_cluster "the same with $many partitions of three replicas"
+    # An orderly shutdown would move all leaders.
+    kill -KILL "${thalweg_pids[@]}"
+    stop_thalweg 2>/dev/null
+}
+
+begin_run starts
+trap 'end_broker KILL; stop_thalweg; rm -rf "$work"' EXIT
+table figure result
+for row in "${rows[@]}"; do "row_$row"; done
+print_tables

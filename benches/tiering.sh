@@ -1,45 +1,33 @@
 #!/usr/bin/env bash
 # Measures tiered storage, each figure in turn with its control.
 #
-#   benches/tiering.sh                       all rows; takes about five minutes, 6 GB of disk and 3 GB of memory
+#   benches/tiering.sh                       all rows; takes about three minutes, 6 GB of disk and 3 GB of memory
 #   ROWS='reads history' benches/tiering.sh  only these rows
 #   THALWEG=PATH benches/tiering.sh          this binary instead of a new release build; S3_MOCK names a built mock
-#   PREVIOUS=PATH benches/tiering.sh         an earlier build with the same options, for the row `previous`
 #   STORES=PATH benches/tiering.sh           the store's folder below this path, such as on another disk than the broker's
-#   MIB=100 LENGTH=1s ROUNDS=1 benches/tiering.sh    less of everything: to see whether it works
+#   MIB=100 ROUND_MS=500 ROUNDS=1 benches/tiering.sh    less of everything: to see whether it works
 #
 #   uploads    producing with uploads to a folder
-#   previous   topics without tiering, an idle broker and the size of the binary
 #   latency    live traffic beside a reader of the store, and beside a store that hangs
 #   reads      one consumer of a store that adds 30 ms to each request
 #   history    an attach and a move with 100 times the history
-#
-# The table has the median of the rounds for each figure, its control and their ratio. Needs Python and curl.
 set -euo pipefail
 shopt -s inherit_errexit
-export LC_ALL=C.UTF-8
 cd "$(dirname "$0")/.."
+source benches/shared/run.sh
 # shellcheck source=/dev/null # lint/exempt.txt lists it
 source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
-source benches/peers/ratios.sh
 
-mib=${MIB:-800} length=${LENGTH:-4s} rounds=${ROUNDS:-3}
-read -r -a rows <<<"${ROWS:-uploads ${PREVIOUS:+previous} latency reads history}"
-thalweg=${THALWEG:-target/release/thalweg}
+require_numbers MIB ROUND_MS
+select_rows 'uploads latency reads history'
+mib=${MIB:-800}
 mock=${S3_MOCK:-target/debug/examples/s3_mock}
 # The records of a history are large, so that printing them costs a consumer little.
 history_record_kib=16
 tiered=(--config remote.storage.enable=true)
 archived=("${tiered[@]}" --config local.retention.ms=1)
 mock_pid='' reader_pid=''
-
-fail() {
-    echo "$1" >&2
-    exit 1
-}
-
-quietly() { "$thalweg" "$@" >"$work/output.txt" 2>&1 || fail "$(cat "$work/output.txt")"; }
 
 # await <what is expected> <command>...
 await() {
@@ -50,20 +38,11 @@ await() {
     done
 }
 
-# milliseconds <command>...
-milliseconds() {
-    local began=${EPOCHREALTIME/./}
-    "$@"
-    awk "BEGIN { print (${EPOCHREALTIME/./} - $began) / 1000 }"
-}
-
-# figure <field> <workload and options>...: the first value of this field in the result of `thalweg bench`.
-figure() { "$thalweg" bench "${@:2}" --no-control --output json | grep -o "\"$1\": *[0-9.]*" | sed -n '1s/.*: *//p'; }
-
 # rate <workload and options>...: in MB/s.
 rate() {
     sync -f "$work"
-    figure bytes_per_second "$@" --records $((mib * 1024)) --partitions 4 | awk '{ print $1 / 1e6 }'
+    run_bench "$@" --records $((mib * 1024)) --partitions 4 --no-control
+    megabytes
 }
 
 # metric <name>: of the first broker.
@@ -149,8 +128,8 @@ stop_reader() {
 
 # A long run and a short interval keep the time before the first upload small.
 row_uploads() {
-    local result control before share mib=$((3 * mib))
-    for _ in $(seq "$rounds"); do
+    local result control before share mib=$((2 * mib))
+    for _ in $(round_numbers); do
         start_with_folder 1 store
         quietly topic create plain --partitions 4
         control=$(rate produce --topic plain)
@@ -161,51 +140,20 @@ row_uploads() {
         sleep 0.5
         before=$(metric thalweg_tiering_uploaded_bytes_total)
         result=$(rate produce --topic tiered)
-        share=$(awk "BEGIN { print ($(metric thalweg_tiering_uploaded_bytes_total) - $before) / 1048576 }")
-        note "producing with uploads to a folder, MB/s; control: without tiering" "$result" "$control"
-        note "MiB uploaded by the end of that run; control: MiB produced" "$share" "$mib"
+        share=$(calculate "($(metric thalweg_tiering_uploaded_bytes_total) - $before) / 1048576")
+        compare "producing with uploads to a folder, MB/s" "$result" "without tiering" "$control"
+        compare "uploaded by the end of that run, MiB" "$share" produced "$mib"
         stop
         rm -rf "$stores/store"
     done
 }
 
-cpu_nanoseconds() { cat "/proc/${thalweg_pids[0]}"/task/*/schedstat | awk '{ sum += $1 } END { printf "%.0f\n", sum }'; }
-
-# measure_build <binary of the broker>: adds its idle CPU time, its idle memory, the part of that memory that is not
-# the program's file, and two rates to `figures`.
-measure_build() {
-    local before
-    thalweg=$1 start 1
-    quietly topic create idle --partitions 8
-    sleep 1
-    before=$(cpu_nanoseconds)
-    sleep "${length%s}"
-    figures+=("$(awk "BEGIN { print ($(cpu_nanoseconds) - $before) / 1000 / ${length%s} }")")
-    figures+=("$(awk '/^VmRSS/ { print $2 / 1024 }' "/proc/${thalweg_pids[0]}/status")")
-    figures+=("$(awk '/^RssAnon/ { print $2 / 1024 }' "/proc/${thalweg_pids[0]}/status")")
-    figures+=("$(rate produce)")
-    figures+=("$(rate consume)")
-    stop
+# In milliseconds.
+live_p99() {
+    run_bench produce --topic live --partitions 4 --rate 5000 --linger 0ms --warm-up 500ms --no-control \
+        --duration "${ROUND_MS:-2500}ms"
+    calculate "$(field p99) / 1000"
 }
-
-# The builds take turns at going first, because a run slows the next run down.
-row_previous() {
-    local round index figures builds=("$PREVIOUS" "$thalweg") first names=("an idle broker, µs of CPU a second"
-        "an idle broker, MiB" "the same without mapped files, MiB" "producing without tiering, MB/s" "consuming without tiering, MB/s")
-    for round in $(seq "$rounds"); do
-        figures=() first=$((round % 2))
-        measure_build "${builds[first]}"
-        measure_build "${builds[1 - first]}"
-        for index in "${!names[@]}"; do
-            note "${names[index]}; control: the previous build" "${figures[index + (1 - first) * ${#names[@]}]}" \
-                "${figures[index + first * ${#names[@]}]}"
-        done
-    done
-    note "the binary, gzipped, kB; control: the previous build" $(($(gzip -c "$thalweg" | wc -c) / 1000)) \
-        $(($(gzip -c "$PREVIOUS" | wc -c) / 1000))
-}
-
-live_p99() { figure p99 produce --topic live --partitions 4 --rate 5000 --linger 0ms --warm-up 500ms --duration "$length"; }
 
 row_latency() {
     local alone result beside_disk
@@ -215,7 +163,7 @@ row_latency() {
     append local "$mib"
     quietly topic create live --partitions 4 "${tiered[@]}"
     tell_mock delay/30
-    for _ in $(seq "$rounds"); do
+    for _ in $(round_numbers); do
         alone=$(live_p99)
         start_reader local
         beside_disk=$(live_p99)
@@ -223,12 +171,12 @@ row_latency() {
         start_reader history
         result=$(live_p99)
         stop_reader
-        note "p99 of 5 MB/s beside a reader of the store, µs; control: alone" "$result" "$alone"
-        note "the same; control: beside a reader of the disk" "$result" "$beside_disk"
+        compare "p99 of 5 MB/s beside a reader of the store, ms" "$result" alone "$alone"
+        compare "the same, against another control" "$result" "beside a reader of the disk" "$beside_disk"
         tell_mock fault/hang
         result=$(live_p99)
         tell_mock fault/none
-        note "p99 of 5 MB/s while the store hangs, µs; control: a healthy store" "$result" "$alone"
+        compare "p99 of 5 MB/s while the store hangs, ms" "$result" "a healthy store" "$alone"
         # The backlog must not disturb the next control.
         sleep 1
     done
@@ -240,15 +188,15 @@ row_reads() {
     start_with_mock
     create_history "$mib"
     tell_mock delay/30
-    for _ in $(seq "$rounds"); do
+    for _ in $(round_numbers); do
         control=$(python3 -B benches/tiering/ranges.py "$(cat "$work/endpoint")" bench)
         # A restart empties the cache.
         kill "${thalweg_pids[0]}"
         wait "${thalweg_pids[0]}"
         start_thalweg_broker 1
         took=$(milliseconds read_topic history)
-        note "one consumer at 30 ms a request, MB/s; control: four bare streams" \
-            "$(awk "BEGIN { print $mib * 1048.576 / $took }")" "$control"
+        compare "one consumer of the store, MB/s" "$(calculate "$mib * 1048.576 / $took")" \
+            "four bare streams of range requests" "$control"
     done
     stop
 }
@@ -279,32 +227,24 @@ row_history() {
         stop
     done
     sync -f "$work"
-    for _ in $(seq "$rounds"); do
+    for _ in $(round_numbers); do
         figures=()
         measure_history "$small"
         measure_history $((100 * small))
-        note "an attach and the first read, ms; control: a hundredth of the history" "${figures[2]}" "${figures[0]}"
-        note "a move, ms; control: a hundredth of the history" "${figures[3]}" "${figures[1]}"
+        compare "an attach and the first read with $((100 * small)) MiB of history, ms" "${figures[2]}" \
+            "with $small MiB" "${figures[0]}"
+        compare "a move with $((100 * small)) MiB of history, ms" "${figures[3]}" "with $small MiB" "${figures[1]}"
     done
     rm -rf "$stores"/store-*
 }
 
-[[ $length =~ ^[1-9][0-9]*s$ ]] || fail "LENGTH is \"$length\"; expected whole seconds, such as 4s"
-for row in "${rows[@]}"; do
-    declare -F "row_$row" >/dev/null || fail "ROWS names \"$row\"; allowed are uploads, previous, latency, reads and history"
-    [ "$row" != previous ] || [ -x "${PREVIOUS:-}" ] || fail "the row previous needs the binary of an earlier build in PREVIOUS"
-done
-[ -n "${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
 if [[ -z ${S3_MOCK:-} && ${rows[*]} =~ latency|reads ]]; then
     # The mock only copies bytes, so it needs no optimisation.
     cargo build --quiet --workspace --all-features --example s3_mock
 fi
-mkdir -p target/bench-tiering
-work=$(mktemp -d "$PWD/target/bench-tiering/run-XXXXXX")
+begin_run tiering
 stores=$(mktemp -d "$(realpath "${STORES:-$work}")/stores-XXXXXX")
 trap 'stop || true; rm -rf "$work" "$stores"' EXIT
-trap 'exit 130' INT TERM
-
+comparison_with_controls
 for row in "${rows[@]}"; do "row_$row"; done
-print_ratios result control 0
-[ -n "${ROWS:-}${PREVIOUS:-}" ] || echo "The row \`previous\` is left out: name the binary of an earlier build in PREVIOUS."
+print_tables

@@ -18,7 +18,7 @@ import org.apache.kafka.common.serialization.*;
  * <pre>
  * fill TOPIC PARTITIONS MIB    creates a topic in Kafka, and writes so many MiB of values
  * copy LOG COMMAND...          runs a copier until `backlog` is copied; prints MB/s, CPU ms for a GB, and peak MiB
- * follow SECONDS               writes 10 MB/s to `live`; prints the median and the p99 in ms at Thalweg, then at Kafka
+ * follow SECONDS ROUNDS        writes 10 MB/s to `live`; prints for each round p50 and p99 in ms at Thalweg, then at Kafka
  * </pre>
  */
 public class Workload {
@@ -34,7 +34,7 @@ public class Workload {
             switch (arguments[2]) {
                 case "fill" -> fill(arguments[3], Integer.parseInt(arguments[4]), Integer.parseInt(arguments[5]));
                 case "copy" -> copy(new File(arguments[3]), List.of(arguments).subList(4, arguments.length));
-                case "follow" -> follow(Integer.parseInt(arguments[3]));
+                case "follow" -> follow(Integer.parseInt(arguments[3]), Integer.parseInt(arguments[4]));
                 default -> throw new IllegalArgumentException("no step " + arguments[2]);
             }
             System.exit(0);
@@ -134,11 +134,11 @@ public class Workload {
         }
     }
 
-    private static void follow(int seconds) throws Exception {
+    private static void follow(int seconds, int rounds) throws Exception {
         var values = values();
         var producer = create("live", PARTITIONS, 5);
         awaitEnd(admin(thalweg), "live", PARTITIONS);
-        int count = (WARM_UP_SECONDS + seconds) * RECORDS_PER_SECOND;
+        int count = (WARM_UP_SECONDS + rounds * seconds) * RECORDS_PER_SECOND;
         var threads = Executors.newCachedThreadPool();
         var readers = Stream.of(thalweg, kafka).map(address -> threads.submit(() -> delays(address, count))).toList();
         long began = System.nanoTime();
@@ -149,15 +149,19 @@ public class Workload {
             byte[] key = ByteBuffer.allocate(12).putInt(number).putLong(Math.min(due, System.nanoTime())).array();
             producer.send(new ProducerRecord<>("live", number % PARTITIONS, key, values[number % values.length]), Workload::check);
         }
-        var line = new StringJoiner(" ");
-        for (var reader : readers) {
-            long[] delays = reader.get(PATIENCE_NANOS, TimeUnit.NANOSECONDS);
-            line.add("%.1f %.1f".formatted(delays[delays.length / 2] / 1e6, delays[delays.length / 100 * 99] / 1e6));
+        for (int round = 0; round < rounds; round++) {
+            var line = new StringJoiner(" ");
+            int first = (WARM_UP_SECONDS + round * seconds) * RECORDS_PER_SECOND;
+            for (var reader : readers) {
+                long[] all = reader.get(PATIENCE_NANOS, TimeUnit.NANOSECONDS);
+                long[] delays = Arrays.stream(all, first, first + seconds * RECORDS_PER_SECOND).sorted().toArray();
+                line.add("%.1f %.1f".formatted(delays[delays.length / 2] / 1e6, delays[delays.length / 100 * 99] / 1e6));
+            }
+            System.out.println(line);
         }
-        System.out.println(line);
     }
 
-    /** The sorted delays in nanoseconds, without those of the warm-up. */
+    /** The delay of each record in nanoseconds. */
     private static long[] delays(String address, int count) {
         var consumer = new KafkaConsumer<>(Map.<String, Object>of("bootstrap.servers", address, "auto.offset.reset", "earliest"),
             new ByteArrayDeserializer(), new ByteArrayDeserializer());
@@ -172,6 +176,6 @@ public class Workload {
             }
             read += records.count();
         }
-        return Arrays.stream(delays).skip(WARM_UP_SECONDS * RECORDS_PER_SECOND).sorted().toArray();
+        return delays;
     }
 }

@@ -2,11 +2,11 @@
 #
 # The kernel limits reads and writes separately, and in slices of time: a process that has used up a slice waits for the next.
 # The thread of ext4's journal is outside the cgroup, and with cgroup v1 so is background writeback. So the device can see more
-# writes than the limit; `slow_disk_writes` counts them all.
+# writes than the limit.
 
 # shellcheck shell=bash disable=SC2034,SC2154 # shares the variables of partitions.sh
 
-slow_disk='' loop_device='' cgroup=''
+missing='' slow_disk='' loop_device='' cgroup=''
 
 # attempt <purpose> <command>...: sets `output`; or fails, and gives the reason in `missing`.
 attempt() {
@@ -55,10 +55,8 @@ create_slow_disk() {
 
 # throttled <command>...: only this command and its children enter the cgroup.
 throttled() (
-    echo "$BASHPID" >"$cgroup/cgroup.procs" && exec "$@"
+    echo "$BASHPID" >"$cgroup/cgroup.procs" && "$@"
 )
-
-slow_disk_writes() { awk '{ print $5 }' "/sys/block/${loop_device##*/}/stat"; }
 
 remove_slow_disk() {
     # After an interrupt, the broker needs a moment to end.

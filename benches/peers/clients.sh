@@ -87,18 +87,7 @@ thalweg_workers() {
     grep -o '"value":[0-9.e+-]*' "$work/report.json" | cut -d : -f 2 | paste -sd ' '
 }
 
-# field <name>: the first number of this name in the report of `thalweg bench`.
-field() {
-    grep -o "\"$1\":[0-9.e+-]*" "$work/report.json" | sed -n '1s/.*://p'
-}
-
 # cpu_seconds broker|client
 cpu_seconds() {
     calculate "$(field "$1_cpu_seconds_per_gb") * $(field records) * $size / 1e9"
-}
-
-# ticks <process ids>...: their CPU time, user and system.
-ticks() {
-    local pid
-    for pid; do cat "/proc/$pid/stat"; done | awk '{ sub(/.*\) /, ""); sum += $12 + $13 } END { print sum }'
 }

@@ -21,13 +21,13 @@
 # The fsync calls, system calls and context switches come from the kernel's performance events, which need root. Counting them
 # slows the brokers, so each rate has a second round for these three counts, of half the length; see counters.h.
 #
-#   RATES='500 1000'    exactly these records a second
+#   RATES='500 1000'    exactly these records a second; the tables have the medians of a rate that is repeated
 #   ROUND_MS=8000       the measured time at each rate
 #   WARM_UPS_MAX=20     Kafka's rounds of warm-up, of five seconds each; Thalweg, which compiles nothing, gets five
 #   SIDES=thalweg       only this side: thalweg, kafka or baseline
 #   COUNTS=no           without the second round at each rate
 #
-# Leaves production.svg beside the tables, and its data in production-<side>.json.
+# Without RATES, leaves production.svg in target/bench-peers, and its data in production-<side>.json.
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of peers.sh share its variables
 
@@ -124,7 +124,7 @@ warm_up_production() {
     [ "$1" = kafka ] || count=$((count < 5 ? count : 5))
     find_compilers "$1"
     if [ "$1" = kafka ] && ! renice --priority -15 --pid "${compilers[@]##*/}" >/dev/null 2>&1; then
-        remarks+="- production: the JVM's compilers got no priority for the warm-up; run as root, or raise WARM_UPS_MAX."$'\n'
+        remark "The JVM's compilers got no priority for the warm-up; run as root, or raise WARM_UPS_MAX."
     fi
     for _ in $(seq "$count"); do
         offer "$1" warm-up "$warm_up_rate" 4500 || return
@@ -135,18 +135,36 @@ warm_up_production() {
 
 # count_events <side> <records a second>: sets `events` to the three counts of the kernel for one record, or to `- - -`.
 count_events() {
-    local figures remark
+    local figures
     events='- - -'
     [ "${COUNTS:-yes}" = yes ] || return 0
     echo "count $2 $((production_round_ms / 2))" >&"$to_client"
     read_figures "$1" "counting at $2 records/s" || return
     echo "production, counting at $2 | $1 | $figures" >>"$results/rounds.txt"
     if [[ $figures = -* ]]; then
-        remark="- production: the kernel's counts need root and tracefs: ${figures#- }."$'\n'
-        [[ $remarks = *"$remark"* ]] || remarks+=$remark
+        remark "The kernel's counts need root and tracefs: ${figures#- }."
     else
         events=$figures
     fi
+}
+
+# for_each_record <count> <records>
+for_each_record() { if [ "$1" = - ]; then echo –; else calculate "$1 / $2"; fi; }
+
+# note_rate <side> <records a second>: reports `figures`, `metrics`, `events` and `compiling`.
+note_rate() {
+    local row achieved records broker_seconds client_seconds p50 p99 all_records all_seconds requests syncs calls switches fsyncs
+    row="${name_of[$1]} at $(grouped "$2") records/s"
+    read -r achieved records broker_seconds client_seconds p50 p99 _ all_records all_seconds <<<"$figures"
+    read -r requests syncs <<<"$metrics"
+    read -r calls switches fsyncs <<<"${events//-/–}"
+    table "from producer to consumer" "achieved, records/s" "p50, ms" "p99, ms" "brokers' cores" "of these, compiling" \
+        "client's cores"
+    note "$row" "$achieved" "$(calculate "$p50 / 1000")" "$(calculate "$p99 / 1000")" \
+        "$(calculate "$broker_seconds * $2 / $records")" "$compiling" "$(calculate "$client_seconds * $2 / $records")"
+    table "cost of one record" requests syncs "fsync calls" "system calls" "context switches" "brokers' CPU, µs"
+    note "$row" "$(for_each_record "$requests" "$all_records")" "$(for_each_record "$syncs" "$all_records")" "$fsyncs" "$calls" \
+        "$switches" "$(calculate "$all_seconds * 1e6 / $all_records")"
 }
 
 # measure_rate <side> <records a second>: sets `verdict` to within, above, far-above or overloaded.
@@ -158,7 +176,7 @@ measure_rate() {
     # The figures of the timed round stay valid if the client fails while it counts.
     count_events "$1" "$2" || true
     read -r achieved _ _ _ p50 p99 _ <<<"$figures"
-    echo "${name_of[$1]} $2 $figures $metrics $events $compiling" >>"$work/production.txt"
+    note_rate "$1" "$2"
     printf '{"settings":{"rate":%s},"records_per_second":%s,"latency_us":{"p50":%s,"p99":%s},"latency_of":"%s"}\n' \
         "$2" "$achieved" "$p50" "$p99" "from the time at which a record is due until a consumer has it" \
         >>"$results/production-$1.json"
@@ -204,47 +222,18 @@ measure_production() {
     [ -n "${RATES:-}" ] || search_rates "$1"
 }
 
-# A line of production.txt has the side (1), the offered rate (2), and the figures of the measured part (3 to 9). The records,
-# CPU seconds, requests and syncs of the whole round follow (10 to 13), then the system calls, context switches and fsync calls
-# for one record (14 to 16), and last the cores that were compiling (17).
-production_lines() { sort -k 1,1 -k 2,2n "$work/production.txt"; }
-
-report_latencies() {
-    echo "| production | offered, records/s | achieved, records/s | p50, ms | p99, ms | p99.9, ms | brokers' cores | of these, compiling | client's cores |"
-    echo "|---|--:|--:|--:|--:|--:|--:|--:|--:|"
-    production_lines | awk '{
-        seconds = $4 / $2
-        printf "| %s | %d | %.0f | %.1f | %.1f | %.1f | %.2f | %.2f | %.2f |\n",
-            $1, $2, $3, $7 / 1000, $8 / 1000, $9 / 1000, $5 / seconds, $17, $6 / seconds }'
-}
-
-report_costs() {
-    echo "| one record of production | offered, records/s | requests | syncs | fsync calls | system calls | context switches | brokers' CPU, µs |"
-    echo "|---|--:|--:|--:|--:|--:|--:|--:|"
-    production_lines | awk '
-        function shown(count) { return count == "-" ? "not counted" : count }
-        function each(count) { return shown(count == "-" ? count : sprintf("%.2f", count / $10)) }
-        { printf "| %s | %d | %s | %s | %s | %s | %s | %.0f |\n",
-            $1, $2, each($12), each($13), shown($16), shown($14), shown($15), $11 * 1e6 / $10 }'
-    printf '\n%s\n' "Requests, also between brokers, and syncs (group commits) come from Thalweg's metrics."
-}
-
-# report_production <series of the plot>...
-report_production() {
-    report_latencies
-    echo
-    report_costs
-    printf '\nThe highest rates, from one round of %s ms at each rate; the plot is production.svg:\n\n' "$production_round_ms"
+# plot_production <series of the plot>...
+plot_production() {
+    remark "The highest rates come from one round of $production_round_ms ms at each rate; the plot is production.svg."
     "$thalweg" bench plot "$@" --p99-below "${p99_limit_ms}ms" --to "$results/production.svg" \
         --title "Three brokers, 1,000 partitions, 201 producer connections, records of 1 KiB" 2>"$work/plot.txt" |
-        sed '1,/^$/d; s/^/- /' || echo "- The plot failed: $(last_message "$work/plot.txt")"
+        sed '1,/^$/d' | report_lines remark || remark "The plot failed: $(last_message "$work/plot.txt")"
 }
 
 check_production_settings() {
-    "$thalweg" bench plot --help >/dev/null 2>&1 || refuse "$thalweg lacks \`bench plot\`"
-    [[ ${SIDES:-} =~ ^($peer|thalweg)?$ ]] || refuse "SIDES is \"$SIDES\"; allowed is $peer or thalweg"
-    [[ ${RATES:-} =~ ^([1-9][0-9]*\ *)*$ ]] || refuse "RATES is \"$RATES\"; write it as '500 1000'"
-    [[ ${COUNTS:-yes} =~ ^(yes|no)$ ]] || refuse "COUNTS is \"$COUNTS\"; allowed is yes or no"
+    [[ ${SIDES:-} =~ ^($peer|thalweg)?$ ]] || fail "SIDES is \"$SIDES\"; allowed is $peer or thalweg"
+    [[ ${RATES:-} =~ ^([1-9][0-9]*\ *)*$ ]] || fail "RATES is \"$RATES\"; write it as '500 1000'"
+    [[ ${COUNTS:-yes} =~ ^(yes|no)$ ]] || fail "COUNTS is \"$COUNTS\"; allowed is yes or no"
 }
 
 compare_production() {
@@ -263,6 +252,5 @@ compare_production() {
         is_thalweg "$side" || label="${version_of[$side]} (not synced)"
         [ ! -s "$results/production-$side.json" ] || series+=("$label=${results#"$PWD"/}/production-$side.json")
     done
-    [ ${#series[@]} = 0 ] || production_table=$(report_production "${series[@]}")
-    write_tables >"$results/table.md"
+    [[ -n ${RATES:-} || ${#series[@]} = 0 ]] || plot_production "${series[@]}"
 }

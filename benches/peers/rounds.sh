@@ -25,8 +25,6 @@ halvings_max=4
 # By side: a line of the client's figures for each round; whether the side is warm.
 declare -A rounds is_warm
 
-calculate() { awk "BEGIN { print ($1) }"; }
-
 # median <side> <expression of awk over a round's line>: of the last three rounds.
 median() {
     printf %s "${rounds[$1]}" | tail -n 3 | awk "{ printf \"%f\\n\", $2 }" | sort -g | sed -n 2p
@@ -41,14 +39,11 @@ await_deletion() {
     done
 }
 
-# Starts each round alike: without pending writes to the disk, and with memory that was just in use, which a virtual machine
-# gets faster than new memory.
+# Starts each round alike.
 settle() {
     local bytes=$((256 << 20))
     [[ ! $kind =~ produce|consume|queue ]] || bytes=$((size * count * brokers * 5 / 4))
-    sync -f "$work"
-    dd if=/dev/zero of="$work/warm" bs=256K count=$((bytes / 262144)) status=none
-    rm "$work/warm"
+    warm_memory "$bytes"
 }
 
 # run_round <side> <number>

@@ -7,7 +7,7 @@
 
 declare -A product_of=([kafka]=kafka [nats]=nats [baseline]=thalweg [thalweg]=thalweg)
 declare -A name_of=([kafka]=Kafka [nats]=NATS [baseline]=Baseline [thalweg]=Thalweg)
-# By side: the binary, if the product is Thalweg; the name with the version.
+# By side: the binary, if the product is Thalweg; the peer's name with its version.
 declare -A binary_of version_of
 # By side, while its brokers are up. Spaces separate the process ids and the HTTP addresses, and commas the other addresses.
 declare -A pids_of address_of http_of
@@ -15,7 +15,7 @@ declare -A pids_of address_of http_of
 declare -A setup_of start_failure_of
 # By side: whether it has failed in the current row.
 declare -A failed
-failure_rows=''
+failure_count=0
 
 is_thalweg() { [ "${product_of[$1]}" = thalweg ]; }
 
@@ -34,7 +34,8 @@ last_message() { { grep -avE '^([[:space:]]|$|%[0-7]\|)' "$1" || true; } | tail 
 fail_side() {
     echo "  $1 failed: $2" >&2
     echo "$name | $1 | failed: $2" >>"$results/rounds.txt"
-    failure_rows+="| $name | ${name_of[$1]} | ${2//|/\\|} |"$'\n'
+    remark "$name: ${name_of[$1]} failed: $2"
+    failure_count=$((failure_count + 1))
     failed[$1]=yes
     stop_side "$1"
 }

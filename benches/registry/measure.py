@@ -1,6 +1,8 @@
 """The measurements of benches/registry.sh.
 
 measure.py THALWEG FOLDER VERSIONS ROUNDS
+
+Prints each round of each row as the arguments of `compare` in benches/shared/figures.sh.
 """
 
 import json
@@ -145,7 +147,11 @@ def register(connection: Connection, round: int) -> tuple[float, float]:
     return statistics.median(registrations), statistics.median(writes)
 
 
-def measure(round: int) -> dict[str, tuple[float, float]]:
+def compare(name: str, control_name: str, figures: tuple[float, float]) -> None:
+    print(name, f"{figures[0]:.3f}", control_name, f"{figures[1]:.3f}", sep="\t", flush=True)
+
+
+def measure(round: int) -> None:
     ids = [f"/registry/schemas/ids/{random.randint(1, VERSIONS)}" for _ in range(10_000)]
     with broker() as ready:
         http = ready["http"]
@@ -154,22 +160,15 @@ def measure(round: int) -> dict[str, tuple[float, float]]:
         read = rate(http, ids), rate(http, ["/healthz"])
         registered = register(connection, round)
         connection.socket.close()
-    return {
-        "reads by id a second (goal: 10,000); control: /healthz": read,
-        "a registration, ms; control: a synced write by HTTP (goal: a ratio of 2)": registered,
-        f"loading {VERSIONS:,} versions, ms (goal: 1,000 for 50,000); control: consume": loaded,
-    }
+    compare(f"reads by id on {CONNECTIONS} connections, a second", "`/healthz`", read)
+    compare("a registration, ms", "a synced write by HTTP", registered)
+    compare(f"loading {VERSIONS:,} versions after a start, ms", "`thalweg consume`", loaded)
 
 
 def main() -> None:
     fill()
-    rounds = [measure(round) for round in range(ROUNDS)]
-    print("| figure | result | control | ratio |\n|---|--:|--:|--:|")
-    for name in rounds[0]:
-        rows = [(*it[name], it[name][0] / it[name][1]) for it in rounds]
-        medians = [statistics.median(column) for column in zip(*rows, strict=True)]
-        cells = [f"{it:,.0f}" if it >= 100 else f"{it:.2f}" for it in medians]
-        print(f"| {name} | {' | '.join(cells)} |")
+    for round in range(ROUNDS):
+        measure(round)
 
 
 main()
