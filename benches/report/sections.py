@@ -1,0 +1,85 @@
+"""The sections of docs/performance.md with their commands, and the README's figures."""
+
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True)
+class Section:
+    name: str
+    # Below benches/.
+    script: str
+    # The approximate time on two cores.
+    minutes: int
+    # The script's variables.
+    settings: dict[str, str] = field(default_factory=dict)
+    # The variables that a trial adds or replaces, as `NAME=value NAME=value`.
+    trial: str = ""
+
+    def environment(self, is_trial: bool) -> dict[str, str]:
+        trial = f"ROUNDS=1 {self.trial}".split() if is_trial else []
+        return self.settings | dict(setting.split("=") for setting in trial)
+
+
+def workloads(name: str, rows: str, minutes: int) -> Section:
+    return Section(name, "workloads.sh", minutes, {"ROWS": rows}, "RECORDS=20000 ROUND_MS=210")
+
+
+def peer(name: str, minutes: int, rows: list[str], **settings: str) -> Section:
+    # Shorter rounds than the script's own, so a JVM may need more of them to get warm.
+    settings |= {"RECORDS": "750000", "ROUND_MS": "1500", "WARM_UPS_MAX": "15"}
+    settings["ROWS"] = f"^({'|'.join(rows)})$"
+    return Section(name, "peers.sh", minutes, settings, "RECORDS=9000 ROUND_MS=200 WARM_UPS_MAX=0")
+
+
+PRODUCE = "produce 1 KiB, batches of 256 KB"
+CONSUME = "consume 1 KiB"
+SINGLE = "one record at a time, until its answer"
+QUEUE = "queues: 8 workers, 500 records in a fetch"
+KAFKA_ROWS = [
+    *(PRODUCE, "produce 1 KiB, batches of 16 KB", "produce 1 KiB, batches of 1 MB, flushed"),
+    *(CONSUME, SINGLE, "transactions of ten records", QUEUE),
+    "three brokers: produce 1 KiB, batches of 1 MB",
+]
+PRODUCTION = {
+    "ROWS": "production",
+    "RATES": " ".join(rate for rate in ("125", "500", "2000") for _ in range(3)),
+    "ROUND_MS": "2000",
+}
+
+# In the order of the page.
+SECTIONS = [
+    workloads("broker", "throughput latency", 2),
+    Section("starts", "starts.sh", 3, trial="PARTITIONS=100 MB=20 IDLE_SECONDS=1"),
+    Section("partitions", "partitions.sh", 3, trial="LATENCY_SECONDS=1 PEAK_SECONDS=1"),
+    Section("production", "peers.sh", 4, PRODUCTION, "RATES=125 ROUND_MS=500 WARM_UPS_MAX=0"),
+    peer("kafka", 6, KAFKA_ROWS),
+    peer("kafka-tls", 2, [PRODUCE, CONSUME], TLS="1"),
+    peer("nats", 2, [PRODUCE, CONSUME, SINGLE, QUEUE], PEER="nats"),
+    workloads("queues", "queues", 1),
+    workloads("transactions", "transactions", 1),
+    Section("tiering", "tiering.sh", 2, trial="MIB=20 ROUND_MS=300"),
+    Section("registry", "registry.sh", 1, trial="VERSIONS=500"),
+    Section("migration", "migration.sh", 3, trial="MIB=200 LENGTH=1"),
+    Section("search", "search.sh", 2, trial="SIZE=128MiB"),
+    Section("http", "http.sh", 1, trial="MB=1 PARTITIONS=20"),
+    Section("moves", "moves.sh", 2, trial="RECORDS=10000 ROUND_MS=300"),
+]
+
+
+@dataclass(frozen=True)
+class Headline:
+    """A cell of a section's tables that the README repeats."""
+
+    section: str
+    row: str
+    heading: str
+    unit: str
+
+
+DEFAULTS = "produce 1 KiB with default settings: `acks=all`, `synced`"
+HEADLINES = {
+    "idle-memory": Headline("starts", "an idle broker: resident memory, MiB", "result", "MiB"),
+    "synced-rate": Headline("broker", DEFAULTS, "MB/s", "MB/s"),
+    "read-rate": Headline("broker", CONSUME, "MB/s", "MB/s"),
+    "synced-write": Headline("broker", "one record at a time, `synced`", "p50, µs", "µs"),
+}
