@@ -2,15 +2,30 @@
 //!
 //! A permanent deletion and a compaction remove every trace of an id from its versions. So each new id is written together
 //! with a [`Mark`], which has the highest id of each context. Records of other topics may also carry ids that this log has
-//! lost. So the next id skips [`IDS_SKIPPED`] unless the last mark proves that the log is whole.
+//! lost. So the next id skips ahead unless the last mark proves that the log is whole.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::LeaderEpoch;
+use thalweg_protocol::{ClusterId, LeaderEpoch, TopicId};
 
-const IDS_SKIPPED: i32 = 10_000;
+const SKIP_MIN: i32 = 10_000;
+
+/// The number of different skips. It keeps ids far below 2^24, from where the tools take an id for a part of an integer.
+const SKIPS: i32 = 1_000_000;
+
+/// The number of ids that the leader of this log and epoch skips after a loss.
+///
+/// A second loss can take the skip with it, and leave the same records as the first loss did. So the length depends on facts
+/// from outside the log. The skips of up to 100 successive epochs are [`SKIP_MIN`] apart, and those of other logs differ at
+/// random, as their ids do.
+pub(crate) fn skip_length(cluster: ClusterId, topic: TopicId, epoch: LeaderEpoch) -> i32 {
+    let bytes = cluster.as_bytes().iter().chain(topic.as_bytes());
+    let of_log = bytes.fold(0, |rest, byte| (rest * 257 + i32::from(*byte)) % SKIPS);
+    let of_epoch = epoch.get().rem_euclid(SKIPS / SKIP_MIN) * SKIP_MIN;
+    SKIP_MIN + (of_log + of_epoch) % SKIPS
+}
 
 /// The log to which a mark belongs. A backup, a mirror and a takeover all continue in another log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,9 +60,9 @@ impl Highest {
         }
     }
 
-    fn skip(&mut self) {
+    fn skip(&mut self, length: i32) {
         for id in self.of_contexts.values_mut().chain([&mut self.floor]) {
-            *id = id.saturating_add(IDS_SKIPPED);
+            *id = id.saturating_add(length);
         }
     }
 }
@@ -98,6 +113,7 @@ impl Ids {
         origin: Origin,
         unclean_epoch: LeaderEpoch,
         is_log_empty: bool,
+        skip_length: i32,
     ) -> Mark {
         let is_whole = match &self.marked {
             Some((marked, epoch)) => *marked == origin && *epoch >= unclean_epoch,
@@ -105,7 +121,7 @@ impl Ids {
         };
         let mut highest = self.highest.clone();
         if !is_whole {
-            highest.skip();
+            highest.skip(skip_length);
         }
         Mark { origin, highest }
     }

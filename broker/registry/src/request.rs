@@ -6,7 +6,7 @@ use thalweg_protocol::{ClusterId, LeaderEpoch, Offset, TopicId};
 use thalweg_schema_formats::cause;
 
 use crate::call::Wanted;
-use crate::ids::{Mark, Origin};
+use crate::ids::{Mark, Origin, skip_length};
 use crate::query::{Query, Visible};
 use crate::record::Record;
 use crate::response::{Code, Error, Response};
@@ -22,6 +22,7 @@ pub struct Facts {
     pub cluster: ClusterId,
     pub topic: TopicId,
     pub log_end: Offset,
+    pub leader_epoch: LeaderEpoch,
     /// The last epoch whose leader may have lacked committed records, or [`LeaderEpoch::UNCHECKED`].
     pub unclean_epoch: LeaderEpoch,
     /// Whether the topic is a copy of the `_schemas` of another cluster, which alone assigns ids.
@@ -115,9 +116,10 @@ impl<'a> Request<'a> {
     }
 
     pub(crate) fn next_mark(&self) -> Mark {
-        let Facts { cluster, topic, log_end, unclean_epoch, .. } = *self.facts;
+        let Facts { cluster, topic, log_end, leader_epoch, unclean_epoch, .. } = *self.facts;
         let origin = Origin { cluster: cluster.to_string(), topic: topic.to_string() };
-        self.registry.ids().next_mark(origin, unclean_epoch, log_end == Offset::ZERO)
+        let skip = skip_length(cluster, topic, leader_epoch);
+        self.registry.ids().next_mark(origin, unclean_epoch, log_end == Offset::ZERO, skip)
     }
 
     /// These versions of the subject, the oldest first.

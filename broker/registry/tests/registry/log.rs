@@ -65,6 +65,7 @@ impl Log {
             cluster: ClusterId::from_bytes([1; 16]),
             topic: TopicId::from_bytes([2; 16]),
             log_end: Offset::new(self.end),
+            leader_epoch: LeaderEpoch::new(self.epoch),
             unclean_epoch: LeaderEpoch::UNCHECKED,
             is_mirror: false,
             batch_bytes_max: 8 << 20,

@@ -123,11 +123,11 @@ fn topic_of_another_registry_is_taken_over() {
 #[test]
 fn deleted_id_of_another_registry_is_not_used_again() {
     let mut site = Site::new();
-    version(&mut site, "s", 1, json!({ "id": 10_001, "schema": "\"int\"" }));
+    version(&mut site, "s", 1, json!({ "id": 5_000_000, "schema": "\"int\"" }));
     site.delete("/subjects/s");
     site.delete("/subjects/s?permanent=true");
     site.reload();
-    assert_eq!(site.register("t", avro(&[])), (1, 20_002));
+    assert!(site.register("t", avro(&[])).1 > 5_010_000);
 }
 
 #[test]
@@ -207,10 +207,30 @@ fn ids_are_skipped_once_if_records_may_be_lost() {
         if number == 3 {
             site.registry.lose(Offset::new(site.log.end));
         }
-        assert_eq!(site.register("t", avro(&["b"])).1, 10_002, "{number}");
+        let id = site.register("t", avro(&["b"])).1;
+        assert!((10_002..1_010_002).contains(&id), "{number}: {id}");
         site.reload();
-        assert_eq!(site.register("u", avro(&["c"])).1, 10_003, "{number}");
-        assert_eq!(site.register(":.eu:t", avro(&["b"])).1, 10_002, "{number}");
-        assert_eq!(site.register(":.lost:t", avro(&["b"])).1, 10_001, "{number}");
+        assert_eq!(site.register("u", avro(&["c"])).1, id + 1, "{number}");
+        assert_eq!(site.register(":.eu:t", avro(&["b"])).1, id, "{number}");
+        assert_eq!(site.register(":.lost:t", avro(&["b"])).1, id - 1, "{number}");
     }
+}
+
+/// Each loss takes the skip of the loss before it, so each leader finds the same records.
+#[test]
+fn losses_in_a_row_skip_to_different_ids() {
+    let next_id = |epoch: i32, cause: fn(&mut Facts)| {
+        let mut site = Site::new();
+        site.register("s", avro(&["a"]));
+        (site.log.epoch, site.adjust) = (epoch, cause);
+        site.register("t", avro(&["b"])).1
+    };
+    let unclean = |epoch| next_id(epoch, |facts| facts.unclean_epoch = facts.leader_epoch);
+    let mut ids: Vec<_> = (1..=100).map(unclean).collect();
+    ids.sort_unstable();
+    assert!(ids[0] > 10_001 && ids.windows(2).all(|it| it[1] - it[0] >= 10_000), "{ids:?}");
+
+    let first_restore = next_id(0, |facts| facts.cluster = ClusterId::from_bytes([8; 16]));
+    let second_restore = next_id(0, |facts| facts.cluster = ClusterId::from_bytes([9; 16]));
+    assert_ne!(first_restore, second_restore);
 }

@@ -170,6 +170,7 @@ async fn at_leader(
     partition.check_leads(epoch)?;
     let facts = Facts {
         topic: topic.id,
+        leader_epoch: epoch,
         unclean_epoch: entry.unclean_epoch,
         is_mirror: topic.is_mirror(),
         batch_bytes_max: partition.settings().batch_bytes_max,
@@ -196,6 +197,7 @@ fn facts_of_empty(services: &Services, image: &Image) -> Facts {
         cluster: image.cluster(),
         topic: TopicId::NONE,
         log_end: Offset::ZERO,
+        leader_epoch: LeaderEpoch::FIRST,
         unclean_epoch: LeaderEpoch::UNCHECKED,
         is_mirror: false,
         batch_bytes_max: topic::BATCH_BYTES_MAX,
