@@ -15,6 +15,7 @@ mod configuring;
 mod deleting;
 mod guid;
 mod handling;
+mod identities;
 mod ids;
 mod query;
 mod reading;

@@ -12,6 +12,7 @@ use crate::reading::show;
 use crate::record::{Key, Record};
 use crate::request::{Decision, Request};
 use crate::response::{Code, Error};
+use crate::rights::Need;
 use crate::schema::{Content, Schema, Version};
 use crate::settings::Mode;
 use crate::subject::VersionKey;
@@ -19,6 +20,9 @@ use crate::submitted::Submitted;
 
 /// Each new id writes the highest ids of all contexts.
 const CONTEXTS_MAX: usize = 1_000;
+
+/// A context keeps its highest id for ever. So the right on one topic must not suffice to use up all contexts.
+const UNRESERVED_CONTEXTS: usize = 100;
 
 pub(crate) fn register(request: &Request<'_>) -> Result<Decision, Error> {
     let submitted = Submitted::read(request)?;
@@ -59,15 +63,14 @@ fn add(request: &Request<'_>, mut submitted: Submitted<'_>) -> Result<Decision, 
     require_compatible(request, submitted.definition()?)?;
     submitted.inherit(request.versions(Visible::Live).next_back());
     submitted.guid = None;
-    let context = subject.context();
-    let neighbours = request.registry.all_versions().filter(|it| it.context() == context);
-    let (id, schema) = if let Some(same) = submitted.find_in(neighbours)? {
+    let (id, schema) = if let Some(same) = submitted.find_in_context()? {
         (same.id, Arc::clone(&same.schema))
     } else {
-        let id = request.next_mark().highest.of(context).checked_add(1).ok_or_else(|| {
-            Code::NotPermitted
-                .because(format!("the context of {subject} has no ids left; use another"))
-        })?;
+        let id =
+            request.next_mark().highest.of(subject.context()).checked_add(1).ok_or_else(|| {
+                Code::NotPermitted
+                    .because(format!("the context of {subject} has no ids left; use another"))
+            })?;
         (id, new_schema(request, &submitted)?)
     };
     store(request, &Version { key, id, schema, is_deleted: false }, "register")
@@ -149,11 +152,8 @@ fn store(request: &Request<'_>, version: &Version, verb: &str) -> Result<Decisio
         let mut mark = request.next_mark();
         let contexts = mark.highest.contexts();
         mark.highest.raise(version.context(), *id);
-        if mark.highest.contexts() > contexts.max(CONTEXTS_MAX) {
-            return Err(Code::TooLarge.because(format!(
-                "cannot add the context of {}: the registry has {contexts}, and takes no more",
-                key.subject
-            )));
+        if mark.highest.contexts() > contexts {
+            check_new_context(request, contexts)?;
         }
         records.push(Key::Mark.record(&mark));
     }
@@ -161,5 +161,20 @@ fn store(request: &Request<'_>, version: &Version, verb: &str) -> Result<Decisio
         records,
         summary: format!("{verb} {key} with id {id}"),
         response: show(request, version)?,
+    })
+}
+
+fn check_new_context(request: &Request<'_>, contexts: usize) -> Result<(), Error> {
+    let refusal =
+        format!("cannot add the context of {}: the registry has {contexts}", request.subject);
+    if contexts >= CONTEXTS_MAX {
+        return Err(Code::TooLarge.because(format!("{refusal}, and takes no more")));
+    }
+    if contexts < UNRESERVED_CONTEXTS {
+        return Ok(());
+    }
+    let allowed = request.caller.require(Need::on_registry(Operation::Write), "the topic _schemas");
+    allowed.map_err(|denial| {
+        Code::Forbidden.because(format!("{refusal}, so more need Write on _schemas: {denial}"))
     })
 }

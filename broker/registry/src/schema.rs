@@ -14,7 +14,7 @@ use crate::subject::{Subject, VersionKey};
 pub(crate) type Object = Map<String, Value>;
 
 /// An estimate of the memory that a version takes besides its texts, with its entries in the indexes.
-const VERSION_OVERHEAD_BYTES: usize = 640;
+const VERSION_OVERHEAD_BYTES: usize = 768;
 
 /// The same for a reference.
 const REFERENCE_OVERHEAD_BYTES: usize = 192;

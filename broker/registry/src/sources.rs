@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use thalweg_schema_formats::{Definition, IMPORTS_MAX, Identity, Import, SOURCE_BYTES_MAX, Source};
 
+use crate::identities::Family;
 use crate::response::{Code, Error, quoted};
 use crate::schema::{Content, Reference, Version};
 use crate::state::Registry;
@@ -26,6 +27,24 @@ pub(crate) fn identity(registry: &Registry, version: &Version) -> Option<Identit
     // A missing reference may still be imported, so that failure is not kept.
     let source = source(registry, version.context(), &schema.content).ok()?;
     *schema.identity.get_or_init(|| parse_source(&source).ok().map(|it| it.identity()))
+}
+
+/// The versions of a context that may have the same schema as `content`, whose identity is `wanted`. Parses the versions of
+/// its family that no earlier search has met.
+pub(crate) fn with_identity<'a>(
+    registry: &'a Registry,
+    context: &str,
+    content: &Content,
+    wanted: Identity,
+) -> Vec<&'a Version> {
+    let (index, family) = (registry.identities(), Family::of(context, content));
+    let versions = |identity: Option<Identity>| {
+        index.find(family, identity).into_iter().filter_map(|key| registry.version(&key))
+    };
+    for version in versions(None).filter(|it| identity(registry, it).is_some()) {
+        index.update(version);
+    }
+    versions(Some(wanted)).filter(|it| it.context() == context).collect()
 }
 
 /// The size of the texts that are parsed for a version. Without its references, it counts as the largest source.

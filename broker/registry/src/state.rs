@@ -9,6 +9,7 @@ use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
+use crate::identities::Identities;
 use crate::ids::Ids;
 use crate::record::{Entry, Key, Record};
 use crate::schema::Version;
@@ -31,6 +32,7 @@ pub struct Registry {
     by_guid: Index<Uuid>,
     /// By each version to which they refer.
     by_target: Index<VersionKey>,
+    by_identity: Identities,
     configs: BTreeMap<Subject, Config>,
     modes: BTreeMap<Subject, Mode>,
     /// The other spellings in which the log has a key. Each needs its own tombstone, or compaction would keep its value.
@@ -47,6 +49,7 @@ impl Default for Registry {
             by_id: Index::new(),
             by_guid: Index::new(),
             by_target: Index::new(),
+            by_identity: Identities::default(),
             configs: BTreeMap::new(),
             modes: BTreeMap::new(),
             spellings: BTreeMap::new(),
@@ -121,8 +124,16 @@ impl Registry {
 
     pub fn check_invariants(&self) -> Result<(), Violation> {
         let (versions, ids, guids) = (self.versions.len(), self.by_id.len(), self.by_guid.len());
-        let are_indexed = versions == ids && versions == guids;
-        invariant!(are_indexed, "each version is in each index once", versions, ids, guids);
+        let identities = self.by_identity.len();
+        let are_indexed = [ids, guids, identities] == [versions; 3];
+        invariant!(
+            are_indexed,
+            "each version is in each index once",
+            versions,
+            ids,
+            guids,
+            identities
+        );
         Ok(())
     }
 
@@ -139,6 +150,7 @@ impl Registry {
         self.by_id.insert(((context.into(), version.id), key.clone()));
         self.by_guid.insert((version.schema.guid, key.clone()));
         self.by_target.extend(version.targets().map(|target| (target, key.clone())));
+        self.by_identity.update(&version);
         self.bytes += version.bytes();
         self.versions.insert(key.clone(), version);
     }
@@ -150,6 +162,7 @@ impl Registry {
         for target in version.targets() {
             self.by_target.remove(&(target, key.clone()));
         }
+        self.by_identity.remove(&version);
         self.bytes -= version.bytes();
     }
 
@@ -220,6 +233,10 @@ impl Registry {
 
     pub(crate) const fn ids(&self) -> &Ids {
         &self.ids
+    }
+
+    pub(crate) const fn identities(&self) -> &Identities {
+        &self.by_identity
     }
 
     pub(crate) fn version(&self, key: &VersionKey) -> Option<&Version> {

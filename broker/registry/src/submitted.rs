@@ -121,6 +121,13 @@ impl<'a> Submitted<'a> {
         Ok(with_text(definition.text()).or_else(|| similar.iter().copied().find(is_same)))
     }
 
+    /// A version of any subject in the context with the same schema.
+    pub(crate) fn find_in_context(&self) -> Result<Option<&'a Version>, Error> {
+        let (registry, context) = (self.request.registry, self.request.subject.context());
+        let identity = self.definition()?.identity();
+        self.find_in(sources::with_identity(registry, context, &self.content, identity).into_iter())
+    }
+
     /// The content of a new schema.
     pub(crate) fn to_stored(&self) -> Result<Content, Error> {
         let Content { format, references, metadata, rules, .. } = &self.content;

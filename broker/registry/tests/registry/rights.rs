@@ -67,3 +67,18 @@ fn import_needs_a_right_on_the_registry() {
     site.rights = Rights(Some(vec![(Write, "_schemas")]));
     assert_eq!(site.register(":.old:orders-value", body), (1, 7));
 }
+
+#[test]
+fn right_on_a_topic_cannot_use_up_the_contexts() {
+    let mut site = site();
+    // The default context counts, too.
+    for context in 1..100 {
+        site.register(&format!(":.{context}:orders-value"), avro(&[]));
+    }
+    let line = "POST /subjects/:.100:orders-value/versions";
+    site.refused(line, avro(&[]), 40301, "has 100, so more need Write on _schemas");
+    let own = std::mem::replace(&mut site.rights, Rights(Some(vec![(Write, "_schemas")])));
+    site.ok(line, avro(&[]));
+    site.rights = own;
+    assert_eq!(site.register(":.100:orders-value", avro(&["a?"])), (2, 2));
+}

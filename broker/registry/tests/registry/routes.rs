@@ -184,6 +184,25 @@ fn reference_protects_its_target() {
     site.delete("/subjects/shared%2Forder?permanent=true");
 }
 
+/// The index gets the identity of a version only at the next search.
+#[test]
+fn other_spelling_finds_its_id_as_long_as_a_version_has_it() {
+    let mut site = Site::new();
+    let long = |spaces: usize| json!({ "schema": format!("{{{:spaces$}\"type\":\"long\"}}", "") });
+    assert_eq!(site.register("a", json!({ "schema": "\"long\"" })), (1, 1));
+    assert_eq!(site.register("b", long(0)), (1, 1));
+    site.reload();
+    assert_eq!(site.register("other", json!({ "schema": "\"int\"" })), (1, 2));
+    site.delete("/subjects/a");
+    site.delete("/subjects/a?permanent=true");
+    site.delete("/subjects/b");
+    assert_eq!(site.register("c", long(1)), (1, 1));
+    site.delete("/subjects/b?permanent=true");
+    site.delete("/subjects/c");
+    site.delete("/subjects/c?permanent=true");
+    assert_eq!(site.register("d", long(2)), (1, 3));
+}
+
 #[test]
 fn contexts_have_their_own_ids_and_levels() {
     let mut site = Site::new();
