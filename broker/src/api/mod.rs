@@ -22,7 +22,7 @@ pub(crate) mod init_producer;
 mod internal;
 pub(crate) mod logs;
 pub(crate) mod metadata;
-mod mirrors;
+pub(crate) mod mirrors;
 mod named_topics;
 pub(crate) mod native_fields;
 mod pacing;

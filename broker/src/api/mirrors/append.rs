@@ -20,12 +20,19 @@ use crate::partition::{
 /// An append that is in its log, or the response to a failed one.
 type Appended = Result<(Arc<Partition>, AcceptedMirrored), MirroredEnds>;
 
-impl Call for AppendMirroredRequest {
+pub(crate) struct AppendMirrored(Vec<(TopicPartition, MirroredAppend)>);
+
+impl From<AppendMirroredRequest> for AppendMirrored {
+    fn from(request: AppendMirroredRequest) -> Self {
+        Self(request.partitions.into_iter().map(append_of).collect())
+    }
+}
+
+impl Call for AppendMirrored {
     type Response = AppendMirroredResponse;
     /// A copier deletes records after an empty append, so a leader that has missed the promotion must not answer it.
     const WAIT: Wait<Self> = Wait::ForLeadership(|request, _| {
-        let appends = request.partitions.iter().map(append_of);
-        appends.filter(|(_, append)| append.is_empty()).map(|(at, _)| at).collect()
+        request.0.iter().filter(|(_, append)| append.is_empty()).map(|(at, _)| *at).collect()
     });
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
@@ -37,7 +44,7 @@ impl Call for AppendMirroredRequest {
         let deadline = Instant::now() + context.timeout;
         Started::pending(async move {
             let append_all =
-                move || self.partitions.iter().map(|it| append(&services, it)).collect();
+                move || self.0.iter().map(|(at, it)| append(&services, *at, it)).collect();
             let mut appended: Vec<Appended> = run_blocking(append_all).await;
             for result in &mut appended {
                 if let Ok((partition, accepted)) = result
@@ -52,21 +59,20 @@ impl Call for AppendMirroredRequest {
     }
 }
 
-fn append_of(asked: &MirroredPartition) -> (TopicPartition, MirroredAppend) {
+fn append_of(asked: MirroredPartition) -> (TopicPartition, MirroredAppend) {
     let named = |offset: Offset| (offset != Offset::NONE).then_some(offset);
     let append = MirroredAppend {
         leader_epoch: asked.leader_epoch,
         expected_end: named(asked.expected_end),
-        batches: asked.batches.clone(),
+        batches: asked.batches,
         fill_to: named(asked.fill_to),
     };
     (TopicPartition::new(asked.topic, asked.partition), append)
 }
 
-fn append(services: &Services, asked: &MirroredPartition) -> Appended {
-    let (at, append) = append_of(asked);
+fn append(services: &Services, at: TopicPartition, append: &MirroredAppend) -> Appended {
     let appended = services.table.ask(at, |partition| {
-        Ok((Arc::clone(partition), partition.append_mirrored(&append, services.clock.wall())?))
+        Ok((Arc::clone(partition), partition.append_mirrored(append, services.clock.wall())?))
     });
     appended.map_err(|error| match error {
         PartitionError::UnexpectedEnd { log_end, .. } => {

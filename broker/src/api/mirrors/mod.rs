@@ -3,3 +3,5 @@
 mod append;
 mod offsets;
 mod promote;
+
+pub(crate) use append::AppendMirrored;

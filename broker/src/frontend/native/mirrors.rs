@@ -4,12 +4,13 @@ use thalweg_protocol::{Offset, TopicPartition, native};
 
 use super::groups::results;
 use super::request::{Decoded, RequestContext, Translate};
+use crate::api::mirrors::AppendMirrored;
 use crate::coordinator::{CopiedItem, CopyOffsets};
 use crate::frontend::{Reply, error_codes};
 
 impl Translate for native::AppendMirroredRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.change(self, |response| {
+        context.change(AppendMirrored::from(self), |response| {
             let errors = response.partitions.iter().filter_map(|it| it.error.as_ref());
             Reply::new(errors.map(|error| error.code).collect(), response)
         })
