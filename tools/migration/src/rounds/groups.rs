@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use thalweg_client::{
-    AdminError, CopiedOffset, ErrorCode, LeaderEpoch, MirrorAppend, MirrorError, Offset, TopicId,
-    TopicName,
+    AdminError, CopiedOffset, ErrorCode, LeaderEpoch, MirrorAppend, MirrorError, Offset,
+    TimestampMs, TopicId, TopicName,
 };
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use crate::context::{Context, Figures, mirror_state};
 use crate::inventory::REQUESTS_MAX;
-use crate::mirrors::Halt;
+use crate::mirrors::{Halt, Mirrors};
 use crate::plan::{
     GroupCommit, GroupCommits, GroupKey, GroupRound, GroupStep, OurOffset, SourceOffset,
 };
@@ -42,6 +42,42 @@ pub(crate) enum Demand<'a> {
         topics: &'a [String],
         excluded: &'a [String],
     },
+}
+
+impl Demand<'_> {
+    /// The partitions whose offsets a round copies, with the names of their topics.
+    pub(super) fn partitions(
+        self,
+        mirrors: &mut Mirrors,
+        now: TimestampMs,
+    ) -> Result<BTreeMap<TopicPartition, TopicName>, Failure> {
+        let mut partitions = BTreeMap::new();
+        for mirror in mirrors.current() {
+            for (index, partition) in mirror.partitions.iter().enumerate() {
+                let (at, name) = (mirror.head.slot(index).at, &mirror.head.name);
+                if mirror.is_running(partition, now) {
+                    partitions.insert(at, name.clone());
+                } else {
+                    self.leave_out(name, at)?;
+                }
+            }
+        }
+        Ok(partitions)
+    }
+
+    /// Fails if the round needs this stopped partition. The stop may end before a promotion looks at the partition again,
+    /// and the groups would then lack their last offsets.
+    fn leave_out(self, topic: &TopicName, at: TopicPartition) -> Result<(), Failure> {
+        match self {
+            Self::Promotion { topics, .. } if topics.iter().any(|it| it == topic.as_str()) => {
+                Err(Failure::failed(format!(
+                    "partition {} of topic {topic} has stopped while the offsets of groups were copied",
+                    at.partition
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 pub(crate) struct GroupCopy {
@@ -91,7 +127,7 @@ impl GroupCopy {
                 GroupStep::Confirm(partitions) => {
                     sleep(pause).await;
                     pause = (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX);
-                    pass.confirm(&mut round, partitions).await;
+                    pass.confirm(&mut round, partitions).await?;
                 }
                 GroupStep::Commit(result) => break result,
             }
@@ -134,14 +170,7 @@ impl<'a> Pass<'a> {
     async fn begin(context: &'a Context, demand: Demand<'a>) -> Result<Self, Failure> {
         let mut groups = context.source.groups().await.map_err(|it| context.source_failed(&it))?;
         groups.retain(|group| group.name != PROGRESS_GROUP);
-        let (mut partitions, now) = (BTreeMap::new(), wall_clock());
-        for mirror in context.mirrors.locked().current() {
-            let running =
-                mirror.partitions.iter().enumerate().filter(|it| mirror.is_running(it.1, now));
-            partitions.extend(
-                running.map(|(index, _)| (mirror.head.slot(index).at, mirror.head.name.clone())),
-            );
-        }
+        let partitions = demand.partitions(&mut context.mirrors.locked(), wall_clock())?;
         let mut running_there = BTreeSet::new();
         // Before the offsets: a member that leaves may commit until then.
         if !matches!(demand, Demand::Changes) {
@@ -280,7 +309,11 @@ impl<'a> Pass<'a> {
         .collect()
     }
 
-    async fn confirm(&self, round: &mut GroupRound, partitions: Vec<TopicPartition>) {
+    async fn confirm(
+        &self,
+        round: &mut GroupRound,
+        partitions: Vec<TopicPartition>,
+    ) -> Result<(), Failure> {
         let empty = |at: &TopicPartition| {
             Some(MirrorAppend::new(self.partitions.get(at)?.clone(), at.topic, at.partition))
         };
@@ -296,13 +329,17 @@ impl<'a> Pass<'a> {
                 .at(at)
                 .filter(|(head, it)| head.halt.is_none() && it.stop(head, now).is_none());
             match (running.map(|(_, it)| it.planner.is_confirmed()), result) {
-                (None, _) => round.forget(at),
+                (None, _) => {
+                    self.demand.leave_out(&append.topic, at)?;
+                    round.forget(at);
+                }
                 (_, Err(error)) => self.context.notes.trouble("ask the target's mirrors", &error),
                 (Some(true), Ok(ends)) => round.confirmed(at, mirror_state(ends, None)),
                 // Until the overlap is compared, the source's offsets may be those of other records.
                 (Some(false), Ok(_)) => {}
             }
         }
+        Ok(())
     }
 
     async fn commit(&mut self, result: &GroupCommits) {

@@ -1,11 +1,13 @@
-//! The decisions of a copier at its start.
+//! The decisions of a copier at its start, and at the start of a round.
 
-use thalweg_client::{LeaderEpoch, TopicId};
+use thalweg_client::{LeaderEpoch, TimestampMs, TopicId};
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
+use thalweg_operations::migration::Reported;
 
-use super::adds_access;
+use super::{Demand, adds_access};
 use crate::inventory::{Inventory, Origin, Role};
+use crate::mirrors::{MirrorPartition, Mirrors};
 use crate::options::CopyOptions;
 
 /// Whether a copier adds the source's ACLs if the target's only topic has this role.
@@ -27,4 +29,23 @@ fn restarted_copier_copies_no_denial_unless_defective() {
         let promoted = Role::Promoted(LeaderEpoch::new(1));
         assert!(!adds_access_beside(promoted, true), "a denial reaches the promoted target");
     });
+}
+
+/// The refusal may have ended when the promotion looks at the partition again.
+#[test]
+fn round_of_a_promotion_leaves_out_no_refused_partition() {
+    let (now, origin, mut mirrors) = (TimestampMs::new(0), Origin::parse(""), Mirrors::default());
+    let mirror = mirrors.adopt("orders".parse().unwrap(), TopicId::random(), origin.clone());
+    mirror.partitions.resize_with(2, || MirrorPartition::new(now, &origin, Reported::default()));
+    mirror.partitions[1].refusal = Some((now, "no right".to_owned()));
+    let mut count =
+        |demand: Demand<'_>, now| demand.partitions(&mut mirrors, now).map(|it| it.len());
+    let (own, other) = (["orders".to_owned()], ["users".to_owned()]);
+    let promotion = |topics| Demand::Promotion { topics, excluded: &[] };
+
+    let failure = count(promotion(&own), now).unwrap_err().into_text();
+    assert!(failure.contains("partition 1 of topic orders has stopped"), "{failure}");
+    assert_eq!(count(promotion(&own), now.plus(60_000)).unwrap(), 2);
+    assert_eq!(count(promotion(&other), now).unwrap(), 1);
+    assert_eq!(count(Demand::Exact, now).unwrap(), 1);
 }
