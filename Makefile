@@ -98,8 +98,8 @@ upgrade-test: ## brokers of each earlier release and of this build in one cluste
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)
 sim-cluster: export CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS = true
 sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
-sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1, TRANSACTIONS=1, QUEUES=1, TIERING=1 and MIRRORS=1 add those
-	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories$(if $(MIRRORS),_with_mirrors,$(if $(TIERING),_with_tiering,$(if $(MOVES),_with_moves)$(if $(TRANSACTIONS),_with_transactions)$(if $(QUEUES),_with_queues)))
+sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1, TRANSACTIONS=1, QUEUES=1, TIERING=1 and MIRRORS=1 add those, and MIXED=1 all of them
+	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories
 
 sim-seed: ## find a simulated history that reveals a planted defect: make sim-seed DEFECT=KeepSessions
 	DEFECT=$(or $(DEFECT),all) $(TEST) --test sim -- --include-ignored --nocapture defects::seeded
