@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -56,6 +56,7 @@ lint: ## format, lints and docs, without the tests
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
 	CARGO="$(CARGO)" python3 -B scripts/client-api/check.py
 	CARGO="$(CARGO)" python3 -B scripts/client-api/check_test.py
+	python3 -B benches/report/report_test.py
 	scripts/lint.sh
 	scripts/lint-deploy.sh
 
@@ -169,33 +170,38 @@ bench: release ## what this machine can do, and what a broker makes of it
 		echo; target/release/thalweg bench $$workload --embedded --record-size 1024 --duration 10s || exit 1; \
 	done
 
+bench-all: $(if $(THALWEG),,release) ## measure one build, and write every table of docs/performance.md; 35 minutes on a quiet machine; TRIAL=1 only tries the scripts
+	@python3 -B benches/report/measure_all.py
+
+bench-workloads: ## throughput, latency, queues and transactions of `thalweg bench`, each beside its control; five minutes
+	@benches/workloads.sh
+
 bench-peers: ## Kafka and Thalweg in turn; needs Java, Maven, a C compiler and 40 minutes; ROWS=production takes about nine; PEER=nats or PEER=BINARY replaces Kafka
 	@benches/peers.sh
 
-bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; five minutes
+bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; three minutes
 	@benches/starts.sh
 
-bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; three minutes
+bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; two minutes
 	@benches/moves.sh
 
-bench-tiering: ## what uploads, remote reads, a hanging store and a long history cost; five minutes; ROWS=reads selects rows
+bench-tiering: ## what uploads, remote reads, a hanging store and a long history cost; three minutes; ROWS=reads selects rows
 	@benches/tiering.sh
 
 bench-migration: ## thalweg migrate against MirrorMaker 2, its delay, and a promotion; three minutes; needs Java and Maven
 	@benches/migration.sh
 
-bench-partitions: ## synced writes to 1,000 partitions against 8: latency, peak rate and CPU; as root also on a slow disk; five minutes
+bench-partitions: ## synced writes to 1,000 partitions against 8: latency, peak rate and CPU; as root also on a slow disk; three minutes
 	@benches/partitions.sh
 
-bench-search: ## a key against a full scan of 10 GiB (SIZE) with a cold cache, and what the index costs a producer; ten minutes
+bench-search: ## a key against a full scan of 10 GiB (SIZE) with a cold cache, and what the index costs a producer; three minutes
 	@benches/search.sh
 
-bench-registry: ## the schema registry's reads by id, registrations, and the load of 50,000 versions; needs Python; one minute
+bench-registry: ## the schema registry's reads by id, registrations, and the load of 50,000 versions; one minute
 	@benches/registry.sh
 
-bench-http: ## JSON lines by HTTP against thalweg produce, and the console's pages with 10,000 partitions; needs Python
-	@$(if $(THALWEG),,$(CARGO) build --release --package thalweg)
-	@THALWEG=$(or $(THALWEG),target/release/thalweg) python3 -B scripts/console/bench.py
+bench-http: ## JSON lines by HTTP against thalweg produce, and the console's pages with 10,000 partitions; one minute
+	@benches/http.sh
 
 bench-hostile: ## what malformed frames, stalled readers and a consumer of old records cost a producer; needs a quiet machine
 	$(CARGO) bench --package thalweg --bench hostile -- $(ONLY)
