@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use thalweg_broker::cluster::{Factor, RestoredTopic};
-use thalweg_broker::config::REMOTE_STORAGE_ENABLE;
+use thalweg_broker::config::{Defaults, REMOTE_STORAGE_ENABLE};
 use thalweg_broker::coordinator::{CommittedOffset, Name};
 use thalweg_broker::{Restoration, RestoreError};
 use thalweg_client::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
@@ -77,6 +77,8 @@ impl RestoreArgs {
         let mut summary = Summary::of(&manifest, access.as_ref());
         let access = access.unwrap_or_default();
         if self.without_tiering {
+            // With that default, a cluster without a store would refuse every new topic.
+            manifest.settings.remove(&Defaults::name_of(REMOTE_STORAGE_ENABLE));
             for topic in &mut manifest.topics {
                 topic.settings.remove(REMOTE_STORAGE_ENABLE);
             }

@@ -253,3 +253,12 @@ fn attach_names_records_that_the_store_replaces() {
     let read = line(&copy, "consume events --timeout 1min").good().stdout;
     assert_eq!(read, "one\ntwo\nthree\nfour\nfive\n");
 }
+
+#[test]
+fn restore_without_tiering_drops_the_default_for_tiering() {
+    let site = started();
+    site.run("cluster set topic_defaults.remote.storage.enable=true").good();
+    create(&site, "");
+    site.run("backup restore backup --data-dir plain --without-tiering").good();
+    line(&Broker::start(&site.path("plain")), "topic create new").good();
+}
