@@ -5,6 +5,7 @@ use thalweg_client::{Admin, DescribedTopic, ErrorCode, NewTopic, TopicName};
 use super::options::QueueOptions;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
+use crate::migration::mirror_source;
 use crate::wording::{CREATE_TOPICS, OTHER_DEAD_LETTERS};
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
@@ -53,6 +54,9 @@ pub(super) async fn missing_dead_letter_topic(
     };
     if topic.configs.iter().any(|it| it.key == CLEANUP_POLICY && it.value.contains("compact")) {
         return Err(unfit(name, "it is compacted"));
+    }
+    if mirror_source(&topic).is_some() {
+        return Err(unfit(name, "it is a read-only mirror until `thalweg migrate promote`"));
     }
     Ok(None)
 }

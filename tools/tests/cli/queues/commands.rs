@@ -65,6 +65,7 @@ fn refused_queue_leaves_nothing_behind() {
     let (_folder, broker) = broker();
     run(&broker, "topic create jobs").good();
     run(&broker, "topic create table --config cleanup.policy=compact").good();
+    run(&broker, "topic create copy -c mirror.source=a/copy -c mirror.first.epoch=1").good();
     let long = format!("create {} --topic jobs", "q".repeat(256));
     for (line, code, text) in [
         ("create q", 2, "--topic"),
@@ -73,6 +74,7 @@ fn refused_queue_leaves_nothing_behind() {
         ("create q/1 --topic jobs", 2, "name another topic with --dead-letter-topic"),
         (&*long, 2, "255 bytes"),
         ("create q --topic jobs --dead-letter-topic table", 2, "it is compacted"),
+        ("create q --topic jobs --dead-letter-topic copy", 2, "a read-only mirror"),
         ("create q --topic jobs --dead-letter-topic jobs", 2, "a topic of the queue"),
         ("create q --topic jobs --lock 30", 2, "write 30s"),
         ("create q --topic jobs --backoff soon", 2, "backoff is \"soon\""),
