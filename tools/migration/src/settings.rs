@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use thalweg_base::config::{TopicOverrides, TopicSources};
+use thalweg_base::config::{REMOTE_STORAGE_ENABLE, SCHEMA_REGISTRY, TopicOverrides, TopicSources};
 use thalweg_client::DescribedTopic;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
@@ -27,6 +27,15 @@ const LEFT_OUT: [&str; 8] = [
     "min.insync.replicas",
 ];
 
+/// The settings of `_schemas` that neither the source nor a default for topics may weaken.
+const OF_REGISTRY: [(&str, &str); 5] = [
+    (CLEANUP_POLICY, "compact"),
+    ("durability", "synced"),
+    (REMOTE_STORAGE_ENABLE, "false"),
+    (SCHEMA_REGISTRY, "true"),
+    ("unclean.leader.election.enable", "false"),
+];
+
 static BUILT_IN: LazyLock<BTreeMap<&'static str, String>> = LazyLock::new(|| {
     TopicSources::default().describe().into_iter().map(|it| (it.key, it.value)).collect()
 });
@@ -47,12 +56,18 @@ impl Settings {
     /// `chosen` are the settings that the user has given for all new mirrors.
     pub(crate) fn of(topic: &str, source: &[Setting], chosen: &[(String, String)]) -> Self {
         let value = |name: &str| source.iter().find(|it| it.name == name).map(|it| &*it.value);
-        let fixed = if topic == SCHEMAS_TOPIC {
-            let registry = [("schema.registry", "true"), (CLEANUP_POLICY, "compact")];
-            registry.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+        let mut fixed: BTreeMap<_, _> = if topic == SCHEMAS_TOPIC {
+            OF_REGISTRY.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
         } else {
             chosen.iter().cloned().collect()
         };
+        // Like the cluster's default, the option tiers only the topics that can be tiered.
+        let policy = fixed.get(CLEANUP_POLICY).map(String::as_str).or(value(CLEANUP_POLICY));
+        if policy.is_some_and(|it| it.contains("compact"))
+            && let Some(tiering) = fixed.get_mut(REMOTE_STORAGE_ENABLE)
+        {
+            *tiering = false.to_string();
+        }
         let tombstone_retention_ms = tombstone_retention(value);
         let mut settings = Self { fixed, tombstone_retention_ms, ..Self::default() };
         for Setting { name, value: text, is_own } in source {
@@ -98,10 +113,17 @@ impl Settings {
     pub(crate) fn longer_retention(&self, mirror: &DescribedTopic) -> Vec<(String, String)> {
         // A negative number is no limit.
         let limit = |text: &str| text.parse().unwrap_or(u64::MAX);
+        let is_unlimited = |name: &str| {
+            let values = [setting(mirror, name), self.copied.get(name).map(String::as_str)];
+            values.into_iter().flatten().any(|it| limit(it) == u64::MAX)
+        };
+        let keeps_all = is_unlimited("retention.ms") && is_unlimited("retention.bytes");
         let mut changes = self.changes(mirror);
         changes.retain(|(name, theirs)| match (name.as_str(), setting(mirror, name)) {
             ("retention.ms" | "retention.bytes", Some(ours)) => limit(theirs) > limit(ours),
-            (CLEANUP_POLICY, Some(ours)) => ours.contains("delete") && !theirs.contains("delete"),
+            (CLEANUP_POLICY, Some(ours)) => {
+                !keeps_all && ours.contains("delete") && !theirs.contains("delete")
+            }
             _ => false,
         });
         changes
@@ -204,7 +226,14 @@ mod tests {
             (created(&orders), orders.copied.len()),
             (vec!["retention.ms=-1".to_owned()], 0)
         );
-        let expected = ["cleanup.policy=compact", "retention.ms=1", "schema.registry=true"];
+        let expected = [
+            "cleanup.policy=compact",
+            "durability=synced",
+            "remote.storage.enable=false",
+            "retention.ms=1",
+            "schema.registry=true",
+            "unclean.leader.election.enable=false",
+        ];
         assert_eq!(created(&settings("_schemas", &source, &chosen)), expected);
     }
 }

@@ -269,10 +269,8 @@ impl Visit<'_> {
             let count = partition(source.partitions.len()).get();
             self.report(admin.alter_topic(alter().partitions(count)).await, "the new partitions")?;
         }
-        for (key, value) in changes.iter().filter(|_| promoting.is_some()) {
-            notes.warn(&format!(
-                "topic {name} gets the source's {key}={value}, which keeps more records"
-            ));
+        if promoting.is_some() {
+            return self.lengthen_retention(changes).await.map(|()| true);
         }
         let all = changes.iter().fold(alter(), |all, (key, value)| all.set(key, value));
         if !changes.is_empty() && admin.alter_topic(all).await.is_err() {
@@ -282,6 +280,28 @@ impl Visit<'_> {
             }
         }
         Ok(true)
+    }
+
+    /// A refusal holds up the promotion, with which retention would delete records that the source
+    /// keeps. A tiered mirror refuses compaction.
+    async fn lengthen_retention(&self, changes: Vec<(String, String)>) -> Result<(), Failure> {
+        let (Context { admin, notes, .. }, name) = (self.context, self.name);
+        for (key, value) in changes {
+            match admin.alter_topic(AlterTopic::new(name).set(&key, &value)).await {
+                Err(AdminError::Refused { message, .. }) => {
+                    return Err(Failure::failed(format!(
+                        "topic {name} would delete records that the source keeps, because the \
+                         target refuses {key}={value}: {message}\n  hint: to keep all records, set \
+                         retention.ms=-1 and retention.bytes=-1 for that topic in the source"
+                    )));
+                }
+                altered => altered?,
+            }
+            notes.warn(&format!(
+                "topic {name} gets the source's {key}={value}, which keeps more records"
+            ));
+        }
+        Ok(())
     }
 
     /// Asks the mirror's leader, after the source was read. After a promotion, the old topic may

@@ -1,7 +1,7 @@
-//! Mirrors where other features meet them: the schema registry, and tiered storage with a queue.
+//! Mirrors where other features meet them: the schema registry, and tiered storage with a queue or with compaction.
 
 use serde_json::json;
-use thalweg_harness::{Broker, Ran};
+use thalweg_harness::{Broker, Ran, until_blocking};
 
 use super::{Pair, json, produce, records, run, setting};
 
@@ -19,7 +19,8 @@ fn schemas_keep_their_ids_and_are_promoted_last() {
     add_schema(source, "orders-value", "\"string\"").good();
     run(source, "topic create orders -p 1").good();
     produce(source, "orders --value-schema orders-value", "\"tea\"\n").good();
-    pair.migrate("--once --topic orders").good();
+    let copied = pair.migrate("--once --topic orders").good();
+    assert!(!copied.stderr.contains("not copied"), "{copied:?}");
     assert_eq!(json(target, "schema show orders-value"), json(source, "schema show orders-value"));
     assert_eq!(records(target, "orders"), records(source, "orders"));
     assert_eq!(add_schema(target, "orders-value", "\"string\"").good().json()["id"], 2);
@@ -44,11 +45,16 @@ fn two_registries_are_refused() {
 const TIERED: &str =
     "--config remote.storage.enable=true --config local.retention.bytes=1000 --unsaved-bytes-min 0";
 
-/// A target whose uploads wait this long, and a source with 5,000 records of 200 bytes.
-fn tiered(store: &tempfile::TempDir, delay: &str) -> Pair {
+/// A target whose uploads wait this long.
+fn with_store(store: &tempfile::TempDir, delay: &str) -> Pair {
     let url = format!("tiering.url=file://{}", store.path().display());
     let delay = format!("tiering.upload_delay_ms={delay}");
-    let pair = Pair::start_set(&[&url, &delay, "tiering.interval_ms=50ms"]);
+    Pair::start_set(&[&url, &delay, "tiering.interval_ms=50ms"])
+}
+
+/// Like [`with_store`], and the source has 5,000 records of 200 bytes.
+fn tiered(store: &tempfile::TempDir, delay: &str) -> Pair {
+    let pair = with_store(store, delay);
     run(&pair.source, "topic create history -p 1").good();
     let lines = format!("{}\n", "x".repeat(200)).repeat(5_000);
     produce(&pair.source, "history --compression none --batch-bytes 16KiB", &lines).good();
@@ -79,4 +85,35 @@ fn tiered_mirror_passes_through_a_small_disk() {
     assert!(partition["saved_end"].as_i64() > Some(0), "{partition}");
     assert_eq!(pair.migrate("verify --output json").good().json()["records"], 5_000);
     assert_eq!(json(&pair.target, "group describe jobs")["lag_records"], 5_000);
+}
+
+#[test]
+fn option_for_tiering_spares_compacted_topics() {
+    let store = tempfile::tempdir().unwrap();
+    let pair = with_store(&store, "0");
+    run(&pair.source, "topic create history -p 1").good();
+    run(&pair.source, "topic create table -p 1 -c cleanup.policy=compact").good();
+    produce(&pair.source, "table --key-separator :", "a:1\n").good();
+    pair.migrate(&format!("--once {TIERED}")).good();
+    let tiering = ["history", "table"].map(|it| setting(&pair.target, it, "remote.storage.enable"));
+    assert_eq!(tiering, ["true", "false"]);
+    assert_eq!(records(&pair.target, "table"), records(&pair.source, "table"));
+}
+
+/// With its promotion, the mirror would begin to delete the last records of old keys.
+#[test]
+#[ignore = "slow: a promotion watches the source for 3 s"]
+fn promotion_waits_while_a_tiered_mirror_refuses_compaction() {
+    let store = tempfile::tempdir().unwrap();
+    let pair = with_store(&store, "0");
+    run(&pair.source, "topic create table -p 1").good();
+    pair.migrate(&format!("--once {TIERED}")).good();
+    run(&pair.source, "topic alter table -c cleanup.policy=compact --yes").good();
+    let promotion = pair.follow("promote table --yes");
+    promotion.await_note("waiting: topic table would delete records that the source keeps");
+    run(&pair.source, "topic alter table -c retention.ms=-1 --yes").good();
+    until_blocking("the topic is promoted", || {
+        json(&pair.target, "migrate status")["topics"] == json!([])
+    });
+    assert_eq!(setting(&pair.target, "table", "retention.ms"), "-1");
 }
