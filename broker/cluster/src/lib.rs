@@ -60,8 +60,8 @@ pub use controller::{
     MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal, RegisteredDirectory,
     Registration, RemovalReason, ReplacedRange, ReplicaReport, RestoredCluster, RestoredTopic,
     Rules, SettingChange, StartRaise, TopicChange, TopicSelector, TopicSettings, USERS_MAX,
-    UpgradeTimer, VoterSelection, check_finish, check_upgrade, directory_for, first_producer_id,
-    is_healthy, may_join_isr, plan_new_cluster, plan_restoration,
+    UpgradeTimer, VoterSelection, check_finish, check_upgrade, first_producer_id, is_healthy,
+    may_join_isr, plan_new_cluster, plan_restoration,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,

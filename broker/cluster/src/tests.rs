@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_protocol::codec::{Reader, Writer};
-use thalweg_protocol::{BrokerId, DirectoryId, PartitionIndex, TopicId, TopicPartition};
+use thalweg_protocol::{BrokerId, DirectoryId, PartitionIndex, TopicPartition};
 
 use self::requests::Requests;
-use crate::controller::{CreatedReplica, NewTopic, Plan, Refusal, Rules, TopicChange, is_healthy};
+use crate::controller::{CreatedReplica, NewTopic, Plan, Refusal, Rules, is_healthy};
 use crate::metadata::delta::Delta;
 use crate::metadata::image::{Image, Partition};
 use crate::metadata::record::{AssignedReplica, METADATA_VERSION, PartitionChanged, Record};
@@ -85,12 +85,16 @@ fn random_moves_keep_the_invariants() {
             check_lists(&next);
             if matches!(request, ControllerRequest::FinishMoves { .. }) {
                 check_step(&image, &next);
-                removals += Delta::between(&image, &next).replicas_removed.len();
+                removals += replica_count(&image) - replica_count(&next);
             }
             image = next;
         }
     }
     assert!(removals > 20, "vacuous: finished moves have removed {removals} replicas");
+}
+
+fn replica_count(image: &Image) -> usize {
+    image.partitions().map(|(_, partition)| partition.replicas.len()).sum()
 }
 
 /// Checks that every partition has a replica, and none on a broker that is gone.
@@ -184,12 +188,9 @@ fn check_step(old: &Image, new: &Image) {
 
 fn check_delta(old: &Image, new: &Image) {
     let delta = Delta::between(old, new);
-    let mut gone: BTreeSet<TopicId> = old.topics().map(|topic| topic.id).collect();
-    let changed: BTreeSet<_> = delta.partitions_changed.iter().map(|(at, _)| *at).collect();
+    let changed: BTreeSet<_> = delta.partitions_changed.iter().collect();
     for topic in new.topics() {
         let before = old.topic(topic.id);
-        gone.remove(&topic.id);
-        assert_eq!(before.is_none(), delta.topics_created.contains(topic));
         let configs = before.is_some_and(|before| before.configs != topic.configs);
         assert_eq!(configs, delta.configs_changed.contains(topic));
         for partition in &topic.partitions {
@@ -198,8 +199,9 @@ fn check_delta(old: &Image, new: &Image) {
             assert_eq!(!same, changed.contains(&at));
         }
     }
-    let deleted: BTreeSet<_> = delta.topics_deleted.iter().map(|topic| topic.id).collect();
-    assert_eq!(deleted, gone);
+    let gone = old.partitions().filter(|(topic, _)| new.topic(topic.id).is_none());
+    let gone = gone.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
+    assert_eq!(BTreeSet::from_iter(delta.partitions_deleted), gone.collect::<BTreeSet<_>>());
 }
 
 /// A cluster of brokers 1 to 3 after these requests.
@@ -232,33 +234,6 @@ fn create(names: &[&str], partitions: i32, replicas: i16) -> ControllerRequest {
     };
     let topics = names.iter().map(topic).collect();
     ControllerRequest::CreateTopics { topics, validate_only: false }
-}
-
-#[test]
-fn delta_for_each_broker() {
-    let without = cluster(&[]);
-    let with = apply(&without, &create(&["t"], 4, 3));
-    let counts = |old: &Image, new: &Image, broker: i32| {
-        let (delta, broker) = (Delta::between(old, new), BrokerId::new(broker));
-        let (lead, follow) = (delta.to_lead(broker).count(), delta.to_follow(broker).count());
-        (lead, follow, delta.to_delete(broker).count())
-    };
-    assert_eq!(
-        [1, 2, 3].map(|one| counts(&without, &with, one)),
-        [(1, 3, 0), (2, 2, 0), (1, 3, 0)]
-    );
-    assert_eq!([1, 2, 3].map(|one| counts(&with, &without, one)), [(0, 0, 4); 3]);
-    let fewer = TopicChange {
-        name: "t".to_owned(),
-        replication_factor: Some(2),
-        configs: vec![("min.insync.replicas".to_owned(), Some("1".to_owned()).into())],
-        ..TopicChange::default()
-    };
-    let request = ControllerRequest::AlterTopics { changes: vec![fewer], validate_only: false };
-    let after = apply(&with, &request);
-    let deleted: usize = (1..=3).map(|one| counts(&with, &after, one).2).sum();
-    assert_eq!(deleted, 4, "a replica that is moved away is deleted");
-    assert!(Delta::between(&with, &with).is_empty());
 }
 
 #[test]

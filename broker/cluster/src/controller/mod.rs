@@ -51,7 +51,6 @@ pub use isr::{IsrChange, IsrMember, RemovalReason};
 pub use move_requests::{MoveAction, MoveOrder};
 pub use moves::{MoveWait, check_finish};
 pub use new_cluster::plan_new_cluster;
-pub use placement::directory_for;
 pub use producer_ids::{ProducerIdBlock, first_producer_id};
 pub use recovery::recover;
 pub use refusal::{Each, Refusal};

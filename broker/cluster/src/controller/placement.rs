@@ -1,4 +1,4 @@
-//! Places replicas evenly on brokers, racks and log directories.
+//! Places replicas evenly on brokers and racks.
 //!
 //! Leaders and replicas are counted within their topic first, and in the whole cluster only to break ties. Otherwise a new
 //! broker would lead all partitions of the next topic, and the idle partitions of one topic would outweigh a busy topic.
@@ -244,24 +244,6 @@ fn expects_quorum(image: &Image) -> bool {
 /// A replica whose folder does not exist yet.
 const fn unassigned(broker: BrokerId) -> Replica {
     Replica { broker, directory: DirectoryId::NONE }
-}
-
-/// Chooses the directory for a broker's next replica. Of `candidates` (online and with free space), it is the one with
-/// the fewest replicas, including those in `pending`, which were created but are not committed yet. The earlier
-/// candidate wins a tie. Returns `None` without candidates.
-pub fn directory_for(
-    image: &Image,
-    broker: BrokerId,
-    candidates: &[DirectoryId],
-    pending: &[DirectoryId],
-) -> Option<DirectoryId> {
-    let mut counts: BTreeMap<DirectoryId, usize> = BTreeMap::new();
-    let replicas = image.partitions().filter_map(|(_, partition)| partition.replica(broker));
-    for directory in replicas.map(|replica| &replica.directory).chain(pending) {
-        *counts.entry(*directory).or_default() += 1;
-    }
-    let count = |directory: &&DirectoryId| counts.get(directory).copied().unwrap_or(0);
-    candidates.iter().min_by_key(count).copied()
 }
 
 pub(super) fn index(at: usize) -> PartitionIndex {

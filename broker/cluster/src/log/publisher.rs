@@ -6,13 +6,9 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tokio::sync::watch;
 
-use crate::metadata::delta::Delta;
 use crate::metadata::image::Image;
 
-/// Called for every new image, with the previous one, the new one, and their difference. Runs on the metadata thread:
-/// it must return quickly, and must not wait for a response of the metadata handle, because the same thread would have
-/// to send it (deadlock).
-pub(crate) type Watcher = Box<dyn FnMut(&Arc<Image>, &Arc<Image>, &Delta) + Send>;
+type Watcher = Box<dyn FnMut(&Arc<Image>) + Send>;
 
 /// Holds the current image. One thread publishes; any thread reads.
 pub struct Publisher {
@@ -37,7 +33,7 @@ impl Publisher {
     pub fn watched_by(
         mut self,
         name: &'static str,
-        watcher: impl FnMut(&Arc<Image>, &Arc<Image>, &Delta) + Send + 'static,
+        watcher: impl FnMut(&Arc<Image>) + Send + 'static,
     ) -> Self {
         self.watchers.push((name, Box::new(watcher)));
         self
@@ -47,9 +43,8 @@ impl Publisher {
     pub(crate) fn publish(&mut self, image: Arc<Image>) {
         let before = self.current.swap(Arc::clone(&image));
         assert!(before.index() < image.index(), "images are published in the order of the log");
-        let delta = Delta::between(&before, &image);
         for (_, watcher) in &mut self.watchers {
-            watcher(&before, &image, &delta);
+            watcher(&image);
         }
         self.newest.send_replace(image);
     }

@@ -97,8 +97,8 @@ impl Plan {
     ) -> Self {
         let delta = Delta::between(done, image);
         let mut plan = Self::default();
-        let changed = delta.partitions_changed.iter().map(|(at, _)| *at);
-        let deleted = delta.partitions_deleted.iter().map(|(at, _)| *at);
+        let changed = delta.partitions_changed.into_iter();
+        let deleted = delta.partitions_deleted;
         let other_brokers = if delta.brokers_changed {
             replicated_with_changed(done, image, me)
         } else {

@@ -17,11 +17,11 @@ use super::sockets::endpoints;
 use super::supervision::{supervised, supervised_threads};
 use crate::cluster::{
     Broker, Claim, ControllerLink, ControllerRequest, ControllerRoute, ControllerService,
-    ControllerServiceOptions, Delta, FileMetadataLog, FileMetadataLogOptions, Found, Image,
-    JoinOptions, LivenessOptions, METADATA_VERSION, MetadataError, MetadataHandle, MetadataLog,
-    MetadataOptions, MetadataWorker, Publisher, Quorum, QuorumLog, QuorumOptions,
-    RegisteredDirectory, Registration, Rules, StartRole, copy_metadata, first_producer_id,
-    has_vote, join_cluster, register_voter, start_role, take_part_in_elections,
+    ControllerServiceOptions, FileMetadataLog, FileMetadataLogOptions, Found, Image, JoinOptions,
+    LivenessOptions, METADATA_VERSION, MetadataError, MetadataHandle, MetadataLog, MetadataOptions,
+    MetadataWorker, Publisher, Quorum, QuorumLog, QuorumOptions, RegisteredDirectory, Registration,
+    Rules, StartRole, copy_metadata, first_producer_id, has_vote, join_cluster, register_voter,
+    start_role, take_part_in_elections,
 };
 use crate::config::METADATA_FOLDER;
 use crate::server::peers::{PeerLinks, metadata_version_of_all};
@@ -297,7 +297,7 @@ impl Joining<'_> {
             entries_kept: VOTER_ENTRIES_KEPT,
         });
         images.send_replace(Arc::clone(&image));
-        let follow = move |_: &Arc<Image>, image: &Arc<Image>, _: &Delta| {
+        let follow = move |image: &Arc<Image>| {
             images.send_replace(Arc::clone(image));
         };
         let publisher = Publisher::new(image).watched_by("links", follow);

@@ -3,7 +3,7 @@
 use thalweg_protocol::ErrorCode;
 
 use super::*;
-use crate::controller::{OFFSETS_TOPIC, TopicChange, directory_for};
+use crate::controller::{OFFSETS_TOPIC, TopicChange};
 
 pub(super) fn set_factor(cluster: &mut Cluster, factor: i16) -> Result<(), Refusal> {
     let change = TopicChange {
@@ -192,19 +192,4 @@ fn rebuild_of_a_replaced_disk() {
     let rebuilding = cluster.submit(&request).unwrap();
     assert_eq!(rebuilding, ControllerResponse::Rebuilding { partitions: vec![Ok(at(0))] });
     assert_eq!(cluster.partition(0).replica(id(3)).unwrap().directory, DirectoryId::NONE);
-}
-
-#[test]
-fn directory_with_the_fewest_replicas() {
-    let mut cluster = Cluster::of(1);
-    cluster.create(new_topic("t", 3, 1));
-    let candidates = [directory(1), directory(2)];
-    let choose = |cluster: &Cluster, pending: &[DirectoryId]| {
-        directory_for(&cluster.image, id(1), &candidates, pending)
-    };
-    assert_eq!(choose(&cluster, &[]), Some(directory(1)));
-    assert_eq!(choose(&cluster, &[directory(1)]), Some(directory(2)));
-    cluster.assign(1, &[0]);
-    assert_eq!(choose(&cluster, &[]), Some(directory(2)));
-    assert_eq!(directory_for(&cluster.image, id(1), &[], &[]), None);
 }

@@ -120,12 +120,11 @@ fn watchers_are_notified_before_the_response() {
     let heard = Arc::new(Mutex::new(Vec::new()));
     let (first, second) = (Arc::clone(&heard), Arc::clone(&heard));
     let publisher = Publisher::new(log.image())
-        .watched_by("first", move |_, new, delta| {
-            first.lock().unwrap().push(("first", new.index().get(), delta.topics_created.len()));
+        .watched_by("first", move |new| {
+            first.lock().unwrap().push(("first", new.index().get(), new.topic_count()));
         })
-        .watched_by("second", move |old, new, _| {
-            assert_eq!(old.index().next(), new.index());
-            second.lock().unwrap().push(("second", new.index().get(), 0));
+        .watched_by("second", move |new| {
+            second.lock().unwrap().push(("second", new.index().get(), new.topic_count()));
         });
     let (worker, handle) = MetadataWorker::new(options(4), log, publisher);
     let worker = worker.spawn().unwrap();
@@ -133,7 +132,7 @@ fn watchers_are_notified_before_the_response() {
         let mut newest = handle.subscribe();
         handle.register_broker(registration(), LONG).await.unwrap();
         handle.create_topics(vec![new_topic("a"), new_topic("b")], false, LONG).await.unwrap();
-        let expected = [("first", 1, 0), ("second", 1, 0), ("first", 2, 2), ("second", 2, 0)];
+        let expected = [("first", 1, 0), ("second", 1, 0), ("first", 2, 2), ("second", 2, 2)];
         assert_eq!(*heard.lock().unwrap(), expected);
         newest.changed().await.unwrap();
         assert_eq!(newest.borrow().index(), MetadataIndex::new(2));

@@ -10,9 +10,9 @@ use futures_util::future::BoxFuture;
 use openraft::storage::RaftLogStorage;
 use thalweg_base::{Clock, Monotonic, Readiness};
 use thalweg_cluster::{
-    ControllerLink, ControllerRoute, ControllerService, ControllerServiceOptions, Delta,
-    FileMetadataLog, FileMetadataLogOptions, Found, Heartbeats, HeartbeatsOptions, Image,
-    JoinOptions, LivenessOptions, METADATA_VERSION, MetadataHandle, MetadataLog, MetadataOptions,
+    ControllerLink, ControllerRoute, ControllerService, ControllerServiceOptions, FileMetadataLog,
+    FileMetadataLogOptions, Found, Heartbeats, HeartbeatsOptions, Image, JoinOptions,
+    LivenessOptions, METADATA_VERSION, MetadataHandle, MetadataLog, MetadataOptions,
     MetadataWorker, Presence, Publisher, Quorum, QuorumLog, QuorumOptions, RaftLog,
     RegisteredDirectory, Registration, Rules, StartRole, choose_voters, copy_metadata, has_vote,
     join_cluster, register_voter, start_role, take_part_in_elections, watch_brokers,
@@ -216,7 +216,7 @@ impl Process {
         });
         let observer = Arc::clone(&machine.observer);
         observer.get().newest.insert(broker, Arc::clone(&image));
-        let watcher = move |_: &Arc<Image>, image: &Arc<Image>, _: &Delta| {
+        let watcher = move |image: &Arc<Image>| {
             images.send_replace(Arc::clone(image));
             observer.get().applied(broker, image);
         };
