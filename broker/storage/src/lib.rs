@@ -56,7 +56,7 @@ pub use compaction::{
 };
 pub use error::{LogError, ReadError};
 pub use head::Head;
-pub use index::{AbortedFile, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, dropped_entries};
+pub use index::{AbortedFile, KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
 pub use journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalReport, JournalUsage,
     JournalWork, RunJobs, WriteBack, inspect_journal,

@@ -140,14 +140,6 @@ impl Cache {
         read.map(Some)
     }
 
-    /// Like [`read`](Self::read), but waits for the load. The caller sets the deadline, because memory may stay in use.
-    pub async fn read_waiting(&self, request: &CacheRead) -> Result<Read<LogSlice>, ReadError> {
-        poll_fn(|context| {
-            self.read(request, context.waker()).transpose().map_or(Poll::Pending, Poll::Ready)
-        })
-        .await
-    }
-
     /// The largest timestamp in the block of `offset`. Never waits: the time is unknown until the trailer is loaded.
     pub fn time_at(&self, chain: &Chain, offset: Offset) -> Option<TimestampMs> {
         let trailer = self.shared.early_trailers.get_or_load(*chain, offset)?;

@@ -1,6 +1,7 @@
 //! The cache on a simulated clock. Each block counts as 64 KiB.
 
-use std::task::Waker;
+use std::future::poll_fn;
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -47,9 +48,12 @@ impl Bench {
         from: i64,
         purpose: Purpose,
     ) -> Option<Result<Read<LogSlice>, ReadError>> {
-        timeout(Duration::from_mins(1), self.cache.read_waiting(&self.request(from, purpose)))
-            .await
-            .ok()
+        let request = self.request(from, purpose);
+        let read = poll_fn(|context| {
+            let read = self.cache.read(&request, context.waker());
+            read.transpose().map_or(Poll::Pending, Poll::Ready)
+        });
+        timeout(Duration::from_mins(1), read).await.ok()
     }
 
     async fn read(&self, from: i64) -> Result<Read<LogSlice>, ReadError> {

@@ -21,6 +21,5 @@ pub(crate) use file::{IndexFile, search, search_nonblocking};
 pub(crate) use keys::{BucketSlot, RUN_HEADER_BYTES, SLOT_BYTES};
 pub use keys::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
 pub(crate) use offset::OffsetEntry;
-pub use sparse::dropped_entries;
 pub(crate) use sparse::{IndexSearch, Sparse};
 pub(crate) use time::TimeEntry;

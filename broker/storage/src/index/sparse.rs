@@ -7,7 +7,6 @@
 //! Entries move from memory to the file in groups.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::file::{Entry, IndexFile, count_in_file, read_entry, size};
 use crate::fs::File;
@@ -18,14 +17,6 @@ const TAIL_MAX: usize = 512;
 
 /// Entries written at once.
 const GROUP: usize = TAIL_MAX / 2;
-
-/// Entries of this process that could not be written to their file.
-static DROPPED: AtomicU64 = AtomicU64::new(0);
-
-/// Index entries lost to failed writes since the process began. They cost time, but never records.
-pub fn dropped_entries() -> u64 {
-    DROPPED.load(Ordering::Relaxed)
-}
 
 /// The result of a search in memory.
 pub(crate) enum IndexSearch<E> {
@@ -113,13 +104,10 @@ impl<E: Entry> Sparse<E> {
             entry.encode(&mut bytes);
         }
         let write = || file.open_or_create()?.write_at(self.on_disk * size::<E>(), &[&bytes]);
-        let written = u64::try_from(group.len()).unwrap_or(u64::MAX);
-        match write() {
-            Ok(()) => {
-                self.on_disk += written;
-                self.last_on_disk = Some(*last);
-            }
-            Err(_) => _ = DROPPED.fetch_add(written, Ordering::Relaxed),
+        // Entries that cannot be written are dropped. That costs lookups time, but never records.
+        if write().is_ok() {
+            self.on_disk += u64::try_from(group.len()).unwrap_or(u64::MAX);
+            self.last_on_disk = Some(*last);
         }
     }
 
@@ -265,18 +253,17 @@ mod tests {
     }
 
     #[test]
-    fn unwritable_entries_are_dropped_and_counted() {
+    fn unwritable_entries_are_dropped() {
         let disk = SimDisk::new(1);
         disk.create_folder(Path::new("/x")).unwrap();
         let name = FileName::new(Offset::ZERO, FileKind::OffsetIndex);
         let file = IndexFile { fs: &disk, folder: Path::new("/x"), name };
         disk.set_capacity(Some(0));
-        let before = dropped_entries();
         let mut table = Sparse::new();
         for number in 0..600 {
             table.push(&file, entry(number));
         }
-        assert!(dropped_entries() >= before + 256);
+        assert_eq!((table.on_disk, table.tail.len()), (0, 600 - GROUP));
         assert_eq!(find(&table, &file, 5999), Some(entry(599)), "the newest are still there");
     }
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use thalweg_foundation::MutexExt;
-use thalweg_protocol::{BrokerId, ClusterId, DirectoryId, ProducerId, TopicPartition};
+use thalweg_protocol::{BrokerId, DirectoryId, ProducerId, TopicPartition};
 
 use super::clean_mark::{CLEAN_FILE, read_clean_mark};
 use super::error::OpenDirError;
@@ -243,11 +243,6 @@ impl LogDir {
     /// Call this before logs are opened.
     pub fn set_producer_next(&self, to: ProducerId) {
         self.producer_next.store(to.get(), Ordering::Release);
-    }
-
-    /// Stores the cluster durably if it was not known. Fails if the directory belongs to another one.
-    pub fn set_cluster(&self, cluster: Option<ClusterId>) -> Result<(), OpenDirError> {
-        self.claim(&Owner { node: BrokerId::NONE, cluster })
     }
 
     /// Stores broker and cluster durably if they were not known. Fails if the directory belongs to others.

@@ -115,8 +115,8 @@ fn cluster_is_set_only_once() {
     let fs: Arc<dyn FileSystem> = Arc::new(disk.clone());
     let dir = LogDir::open(fs, Path::new(DIR), &nobody, options()).unwrap();
     assert_eq!(dir.identity().cluster, None);
-    dir.set_cluster(Some(cluster())).unwrap();
-    let other = dir.set_cluster(Some(ClusterId::random())).unwrap_err();
+    dir.claim(&owner()).unwrap();
+    let other = dir.claim(&Owner { cluster: Some(ClusterId::random()), ..owner() }).unwrap_err();
     assert!(matches!(other, OpenDirError::OtherCluster { .. }));
     drop(dir);
     fail_power(&disk);
