@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::access::{Operation, Pattern, ResourceKind};
+use thalweg_client::access::{ANONYMOUS, Operation, Pattern, ResourceKind};
 use thalweg_operations::access::{self, ShownAcl};
 use thalweg_operations::failure::Failure;
 
@@ -75,6 +75,12 @@ impl CanArgs {
             console.line(&format!("{}: {reason}", if allowed { "allowed" } else { "denied" }))?;
         }
         if allowed {
+            if user == ANONYMOUS && *kind == ResourceKind::Cluster {
+                console.flush()?;
+                console.note(
+                    "note: requests about users, ACLs and quotas are still refused, because they need a login",
+                );
+            }
             return Ok(());
         }
         // The decision is that of `enforce`. A failure to learn the modes does not change it.

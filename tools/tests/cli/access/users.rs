@@ -173,6 +173,16 @@ fn single_acls_are_added_explained_and_removed() {
 }
 
 #[test]
+fn right_of_anonymous_on_the_cluster_excludes_access() {
+    let secured = Secured::start_set("optional", "report");
+    secured.run("acl add User:ANONYMOUS alter --cluster").good();
+    let answer = secured.run("user can ANONYMOUS alter --cluster").good();
+    assert!(answer.stdout.starts_with("allowed"), "{}", answer.stdout);
+    assert!(answer.stderr.contains("need a login"), "{}", answer.stderr);
+    secured.broker.run(&["acl", "add", "ada", "read", "--topic", "orders"]).failed(1, &["log in"]);
+}
+
+#[test]
 fn status_shows_what_remains_of_a_migration() {
     let secured = Secured::start_set("optional", "report");
     secured.broker.run(&["topic", "create", "orders"]).good();
