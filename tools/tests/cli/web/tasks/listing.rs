@@ -77,6 +77,9 @@ fn download_has_all_hits_in_the_chosen_columns() {
     let fields = [("by", "field"), ("q", "id >= 20"), ("columns", "id, $.note")];
     let updates = http.form("/topics/orders/search", &fields).good().json_lines();
     assert!(updates.iter().any(|it| it["rows"].as_str().unwrap().contains(">=1+1</td>")));
+    // A phone shows no head of the table, so each cell names its column.
+    let rows: String = updates.iter().map(|it| it["rows"].as_str().unwrap()).collect();
+    assert_eq!(attributes(&rows, "data-heading")[..2], ["id", "$.note"]);
     let actions = attributes(updates.last().unwrap()["status"].as_str().unwrap(), "action");
     let [lines, csv] = [0, 1].map(|index| http.form(&actions[index], &[]).good());
 

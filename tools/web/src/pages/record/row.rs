@@ -77,7 +77,7 @@ impl Table {
                     td.value.mono { (Content::new(value, decoded.value.as_ref()).preview()) }
                 }
                 @for column in &self.columns.0 {
-                    td.value.mono {
+                    td.value.mono data-heading=(column.heading) {
                         @if let Some(cell) = column.cell(document) { (Content::new(Some(cell.as_bytes()), None).preview()) }
                         @else { span.absent title="The value has no such field" { "–" } }
                     }
