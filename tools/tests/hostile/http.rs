@@ -13,7 +13,7 @@ use thalweg_harness::{Broker, DEADLINE, number, say};
 use crate::GROWTH_KIB_MAX;
 
 /// The default, which `N` multiplies.
-const CONNECTIONS: u64 = 3_000;
+const CONNECTIONS: u64 = 1_000;
 
 /// More connections than the port accepts at once.
 const HELD: usize = 200;

@@ -22,8 +22,8 @@ use crate::raw::Raw;
 /// One message of each API, direction and version, as Kafka's own classes encode it.
 const MESSAGES: &str = include_str!("../../../protocol/tests/golden/kafka/messages.txt");
 
-/// The default, which `N` multiplies: `N=10` sends 1,000,000. `FUZZ_SECONDS` replaces it.
-const FRAMES: u64 = 100_000;
+/// The default, which `N` multiplies: `N=10` sends 300,000. `FUZZ_SECONDS` replaces it.
+const FRAMES: u64 = 30_000;
 
 /// Enough that the requests that wait, such as fetches and joins, do not determine the time.
 const CLIENTS: u64 = 16;

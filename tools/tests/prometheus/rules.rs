@@ -25,39 +25,58 @@ fn scrape_file_and_alerts_are_valid() {
     assert!(said.contains(&format!("{} rules found", of_alerts().len())), "{said}");
 }
 
+/// Runs the tests of one alert against its rule in `alerts`. With all rules, every test would
+/// evaluate all of them for each minute, which takes a minute in total.
+fn test_alert(alerts: &str, alert: &str) -> (i32, String) {
+    let rule_start = "      - alert: ";
+    let is_rule = |rule: &&str| rule.lines().next() == Some(alert);
+    let rule = alerts.split(rule_start).find(is_rule).unwrap();
+    let rule = rule.split("\n  - name: ").next().unwrap();
+    let rules = format!("groups:\n  - name: thalweg\n    rules:\n{rule_start}{rule}\n");
+
+    let (all_tests, test_start) = (read("alerts.test.yml"), "\n  - name: ");
+    let mut parts = all_tests.split(test_start);
+    let mut tests = vec![parts.next().unwrap()];
+    tests.extend(parts.filter(|test| test.split(' ').next() == Some(alert)));
+
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("alerts.yml"), rules).unwrap();
+    fs::write(folder.path().join("alerts.test.yml"), tests.join(test_start)).unwrap();
+    promtool(folder.path(), &["test", "rules", "alerts.test.yml"])
+}
+
+fn read(file: &str) -> String {
+    fs::read_to_string(project().join("config/prometheus").join(file)).unwrap()
+}
+
 #[test]
 #[ignore = "needs Prometheus"]
 fn every_alert_is_tested() {
-    let folder = project().join("config/prometheus");
-    let tests = fs::read_to_string(folder.join("alerts.test.yml")).unwrap();
-    for (alert, _) in of_alerts() {
+    let (alerts, tests) = (read("alerts.yml"), read("alerts.test.yml"));
+    let names: Vec<String> = of_alerts().into_iter().map(|(alert, _)| alert).collect();
+    for test in tests.lines().filter_map(|line| line.strip_prefix("  - name: ")) {
+        let is_run = names.iter().any(|alert| test.starts_with(&format!("{alert} ")));
+        assert!(is_run, "begin the name of the test {test:?} with its alert");
+    }
+    for alert in names {
         for kind in ["is silent", "rings"] {
             assert!(
                 tests.contains(&format!("- name: {alert} {kind}\n")),
                 "alerts.test.yml has no test \"{alert} {kind}\""
             );
         }
+        let (code, said) = test_alert(&alerts, &alert);
+        assert_eq!(code, 0, "{said}");
     }
-    let (code, said) = promtool(&folder, &["test", "rules", "alerts.test.yml"]);
-    assert_eq!(code, 0, "{said}");
 }
 
 /// Shows that the tests of alerts can fail.
 #[test]
 #[ignore = "needs Prometheus"]
 fn late_alert_fails_its_test() {
-    let folder = tempfile::tempdir().unwrap();
-    let read = |file| fs::read_to_string(project().join("config/prometheus").join(file)).unwrap();
     let alerts = read("alerts.yml")
         .replace("thalweg_task_panics_total > 0", "thalweg_task_panics_total > 1");
-    fs::write(folder.path().join("alerts.yml"), alerts).unwrap();
-    // The tests of the other alerts take a minute, and `every_alert_is_tested` runs them.
-    let (tests, start) = (read("alerts.test.yml"), "  - name: ");
-    let mut parts = tests.split(start);
-    let heading = parts.next().unwrap();
-    let test = parts.find(|test| test.starts_with("ThalwegTaskPanicked rings")).unwrap();
-    fs::write(folder.path().join("alerts.test.yml"), [heading, start, test].concat()).unwrap();
-    let (code, said) = promtool(folder.path(), &["test", "rules", "alerts.test.yml"]);
+    let (code, said) = test_alert(&alerts, "ThalwegTaskPanicked");
     assert_ne!(code, 0, "{said}");
     assert!(said.contains("ThalwegTaskPanicked rings"), "{said}");
 }

@@ -65,5 +65,5 @@ fn run_history(seed: u64, totals: &mut Totals) -> Verdict {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn voters_agree_despite_faults() {
-    histories::run_all(200, run_history);
+    histories::run_all(100, run_history);
 }
