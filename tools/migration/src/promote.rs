@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
-use thalweg_client::{Admin, Offset, PartitionIndex};
+use thalweg_client::{Admin, PartitionIndex};
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::migration::{self, MirrorStatus};
@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::context::Context;
 use crate::copier::Copier;
 use crate::inventory::{Origin, Role};
+use crate::mirrors::missing_beginning;
 use crate::notes::Notes;
 use crate::options::CopyOptions;
 use crate::plan::{Obstacle, Promotion, PromotionStep, Readiness};
@@ -121,15 +122,22 @@ pub async fn promote(
             waiting.reason
         )));
     };
-    let Ready { groups, partitions, ends } = ready?;
+    let Ready { groups, partitions, readiness } = ready?;
     copier.stop().await?;
     let mut promoted = Promoted { groups, ..make_writable(admin, mirrors).await? };
     let now = source.offsets(&partitions, Boundary::End).await;
-    let compared = || partitions.iter().map(|(topic, _)| topic).zip(ends.iter().zip(&now));
-    let grown = compared().find(|(_, (before, now))| now.as_ref().is_ok_and(|now| now != *before));
+    let ends = || readiness.iter().map(|it| it.source_end);
+    let compared = || partitions.iter().map(|(topic, _)| topic).zip(ends().zip(&now));
+    let grown = compared().find(|(_, (before, now))| now.as_ref().is_ok_and(|now| now != before));
     promoted.loss = grown.map(|(topic, _)| has_grown(topic));
     promoted.warnings.extend(compared().find_map(|(topic, (_, now))| {
         Some(format!("topic {topic} may have grown in the source: {}", now.as_ref().err()?))
+    }));
+    let starts = source.offsets(&partitions, Boundary::Start).await;
+    let missing = partitions.iter().zip(readiness.iter().zip(starts));
+    promoted.warnings.extend(missing.filter_map(|((topic, partition), (ours, source_start))| {
+        let missing = missing_beginning(ours.progress.mirror?.log_start, source_start.ok()?)?;
+        Some(format!("topic {topic}, partition {partition}: {missing}"))
     }));
     Ok(promoted)
 }
@@ -172,7 +180,7 @@ struct Waiting<'a> {
 struct Ready {
     groups: Vec<String>,
     partitions: Vec<(String, PartitionIndex)>,
-    ends: Vec<Offset>,
+    readiness: Vec<Readiness>,
 }
 
 impl Waiting<'_> {
@@ -211,10 +219,7 @@ impl Waiting<'_> {
                         Err(failure) => self.wait(failure.into_text(), ROUND_PAUSE).await,
                     }
                 }
-                PromotionStep::Promote => {
-                    let ends = readiness.iter().map(|it| it.source_end).collect();
-                    return Ok(Ready { groups, partitions, ends });
-                }
+                PromotionStep::Promote => return Ok(Ready { groups, partitions, readiness }),
             }
         }
     }

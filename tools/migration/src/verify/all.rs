@@ -14,7 +14,7 @@ use super::keys::compare_keys;
 use super::logs::{Logs, Place};
 use super::records::compare_records;
 use crate::inventory::{Action, Inventory, Role, of_source};
-use crate::mirrors::partition;
+use crate::mirrors::{missing_beginning, partition};
 use crate::options::Scope;
 use crate::plan::Side;
 use crate::rules::Rules;
@@ -108,6 +108,7 @@ impl Verification<'_> {
             self.result.records += part.records;
             self.result.keys += part.keys;
             self.result.lag_records += part.lag_records;
+            self.result.notes.extend(part.notes);
         }
         if !self.scope.skips_groups {
             self.groups().await?;
@@ -168,8 +169,11 @@ impl Verification<'_> {
                     "the source ends at offset {source_end}, and the mirror at {end}"
                 )));
             }
-            part.lag_records +=
-                source_end.since(end.max(logs.start(Side::Source, &place).await?)).max(0);
+            let start = logs.start(Side::Mirror, &place).await?;
+            let source_start = logs.start(Side::Source, &place).await?;
+            part.notes
+                .extend(missing_beginning(start, source_start).map(|it| format!("{name}: {it}")));
+            part.lag_records += source_end.since(end.max(source_start)).max(0);
             part.records += compare_records(&mut logs, &mut place, end, is_compacted)
                 .await?
                 .map_err(different)?;
