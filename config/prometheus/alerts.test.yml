@@ -1871,6 +1871,23 @@ tests:
               summary: 'The copier one does not answer.'
               description: 'Without a copier, mirrors fall behind and no other alert shows it.'
 
+  - name: ThalwegCopierMissing rings for a loop of restarts
+    interval: 1m
+    input_series:
+      - series: 'up{job="thalweg-migrate",instance="one"}'
+        values: '1 0 1 0 1 0 1 0 1 0 1 0 1 0 1'
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: ThalwegCopierMissing
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg-migrate
+            exp_annotations:
+              summary: 'The copier one does not answer.'
+              description: 'Without a copier, mirrors fall behind and no other alert shows it.'
+
   - name: ThalwegCopierMissing rings without a target
     interval: 1m
     input_series:

@@ -487,7 +487,7 @@ groups:
           description: 'These records are only at the source, and are not copied.'
 
       - alert: ThalwegCopierMissing
-        expr: 'up{job="thalweg-migrate"} == 0 or (max_over_time(up{job="thalweg-migrate"}[1h]) unless on (job) up{job="thalweg-migrate"})'
+        expr: 'up{job="thalweg-migrate"} == 0 or changes(up{job="thalweg-migrate"}[15m]) >= 6 or (max_over_time(up{job="thalweg-migrate"}[1h]) unless on (job) up{job="thalweg-migrate"})'
         for: 5m
         labels:
           severity: page

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use thalweg_broker::config::Address;
@@ -16,7 +17,8 @@ use crate::stderr::note;
 /// The copier, once it has started.
 pub(super) type Observed = Arc<OnceLock<Copier>>;
 
-/// Serves in the background. Health checks pass while the first mirrors are still being created.
+/// Serves in the background. Health checks pass while the first mirrors are still being created, but scrapes fail: a copier
+/// that never gets through its start must count as missing.
 pub(super) async fn serve(address: &Address, copier: Observed) -> Result<(), Failure> {
     let bound = TcpListener::bind((address.host.as_str(), address.port)).await;
     let (listener, bound) = bound.and_then(|it| it.local_addr().map(|at| (it, at))).map_err(|error| {
@@ -26,8 +28,10 @@ pub(super) async fn serve(address: &Address, copier: Observed) -> Result<(), Fai
     })?;
     note(&format!("serving metrics at http://{bound}/metrics"));
     let text = move || {
-        let text = copier.get().map(Copier::metrics).unwrap_or_default();
-        std::future::ready(([(CONTENT_TYPE, metrics::CONTENT_TYPE)], text))
+        let text = copier.get().map(|it| ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], it.metrics()));
+        std::future::ready(
+            text.ok_or((StatusCode::SERVICE_UNAVAILABLE, "the copier is starting\n")),
+        )
     };
     let router = Router::new().route("/metrics", get(text)).route("/healthz", get("ok\n"));
     tokio::spawn(axum::serve(listener, router).into_future());

@@ -1,10 +1,12 @@
 //! A copier that runs: it follows every change, until its topic is promoted or its source is another cluster.
 
+use std::net::TcpListener;
+
 use rustix::process::Signal;
 use serde_json::json;
 use thalweg_harness::{Broker, Metrics, get_blocking, process, thalweg, until_blocking, wait};
 
-use super::{Pair, committed, json, produce, records, reset, run, setting};
+use super::{Copier, Pair, committed, json, produce, records, reset, run, setting};
 
 #[test]
 #[ignore = "slow: waits for rounds"]
@@ -65,6 +67,19 @@ fn stalled_copier_deletes_nothing_after_the_promotion() {
     copier.await_note("the source has records that were not copied");
     assert_eq!(records(target, "orders"), before);
     assert_eq!(setting(target, "orders", "retention.ms"), "604800000");
+}
+
+/// A copier that restarts in a loop spends most of its time here.
+#[test]
+fn scrapes_fail_until_the_copier_has_started() {
+    let folder = tempfile::tempdir().unwrap();
+    let source = Broker::start(&folder.path().join("source"));
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (from, to) = (&source.address, silent.local_addr().unwrap());
+    let line = format!("migrate --from {from} --broker {to} --metrics 127.0.0.1:0 --timeout 5m");
+    let copier = Copier::start(thalweg().args(line.split(' ')), folder.path());
+    let address = copier.await_note("serving metrics at http://").replace("/metrics", "");
+    assert_eq!(["/metrics", "/healthz"].map(|path| get_blocking(&address, path).0), [503, 200]);
 }
 
 #[test]
