@@ -18,11 +18,19 @@ const BYTES_MAX: usize = 16 * 1024 * 1024;
 const FAILURES_MAX: usize = 1000;
 const FAILURE_LIFETIME: Duration = Duration::from_secs(10);
 
+/// A schema as a record names it.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Named {
+    pub(crate) schema: SchemaKey,
+    /// The topic of the record, if that decides the context of an id.
+    pub(crate) topic: Option<Arc<str>>,
+}
+
 /// The keys that share a limit of wrong guesses, so that integer keys do not use up the guesses of other keys.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct KeyKind {
-    /// The hash of the topic's name, if the caller knows it.
-    pub(crate) topic: Option<u64>,
+    /// The topic, if the caller knows it.
+    pub(crate) topic: Option<Arc<str>>,
     pub(crate) value_schema: Option<SchemaId>,
     /// The logarithm of the id. The ids in integers are mostly far from those that a registry has assigned.
     pub(crate) magnitude: u32,
@@ -30,33 +38,30 @@ pub(crate) struct KeyKind {
 
 #[derive(Default)]
 pub(crate) struct Cache {
-    schemas: HashMap<SchemaKey, Arc<Schema>>,
+    schemas: HashMap<Named, Arc<Schema>>,
     /// The ids with their sizes. The oldest schema is evicted first.
-    order: VecDeque<(SchemaKey, usize)>,
+    order: VecDeque<(Named, usize)>,
     bytes: usize,
     /// Kept apart, so that binary values with random ids evict no schema. The key `None` stands
     /// for the whole registry.
-    failures: HashMap<Option<SchemaKey>, (Instant, DecodeError)>,
+    failures: HashMap<Option<Named>, (Instant, DecodeError)>,
     /// The expiry and the number of requests for keys that have turned out to have no schema.
     wrong_guesses: HashMap<KeyKind, (Instant, usize)>,
 }
 
 impl Cache {
     /// `None` if the registry has to be asked.
-    pub(crate) fn get(
-        &self,
-        id: SchemaKey,
-        now: Instant,
-    ) -> Option<Result<Arc<Schema>, DecodeError>> {
-        if let Some(schema) = self.schemas.get(&id) {
+    pub(crate) fn get(&self, id: &Named, now: Instant) -> Option<Result<Arc<Schema>, DecodeError>> {
+        if let Some(schema) = self.schemas.get(id) {
             return Some(Ok(Arc::clone(schema)));
         }
-        let mut failures = [Some(id), None].into_iter().filter_map(|key| self.failures.get(&key));
+        let mut failures =
+            [Some(id.clone()), None].into_iter().filter_map(|key| self.failures.get(&key));
         failures.find(|(expiry, _)| now < *expiry).map(|(_, error)| Err(error.clone()))
     }
 
-    pub(crate) fn insert(&mut self, id: SchemaKey, schema: Arc<Schema>, bytes: usize) {
-        if self.schemas.insert(id, schema).is_none() {
+    pub(crate) fn insert(&mut self, id: Named, schema: Arc<Schema>, bytes: usize) {
+        if self.schemas.insert(id.clone(), schema).is_none() {
             self.order.push_back((id, bytes));
             self.bytes += bytes;
         }
@@ -68,7 +73,7 @@ impl Cache {
         }
     }
 
-    pub(crate) fn insert_failure(&mut self, id: SchemaKey, error: DecodeError, now: Instant) {
+    pub(crate) fn insert_failure(&mut self, id: Named, error: DecodeError, now: Instant) {
         if self.failures.len() >= FAILURES_MAX {
             self.failures.clear();
         }
@@ -77,8 +82,8 @@ impl Cache {
     }
 
     /// The number of wrong guesses within the lifetime of a failure.
-    pub(crate) fn wrong_guesses(&self, kind: KeyKind, now: Instant) -> usize {
-        let recent = self.wrong_guesses.get(&kind).filter(|(expiry, _)| now < *expiry);
+    pub(crate) fn wrong_guesses(&self, kind: &KeyKind, now: Instant) -> usize {
+        let recent = self.wrong_guesses.get(kind).filter(|(expiry, _)| now < *expiry);
         recent.map_or(0, |(_, count)| *count)
     }
 
@@ -97,8 +102,9 @@ mod tests {
 
     use super::*;
 
-    fn id(number: usize) -> SchemaKey {
-        SchemaKey::Id(schema_id(&(number as u64).to_be_bytes()[3..]).unwrap())
+    fn id(number: usize) -> Named {
+        let id = schema_id(&(number as u64).to_be_bytes()[3..]).unwrap();
+        Named { schema: SchemaKey::Id(id), topic: None }
     }
 
     #[test]
@@ -107,7 +113,7 @@ mod tests {
         for number in 1..=SCHEMAS_MAX + 1 {
             cache.insert(id(number), Arc::new(Schema::Json { title: None }), 1);
         }
-        assert!(cache.get(id(1), now).is_none() && cache.get(id(2), now).is_some());
+        assert!(cache.get(&id(1), now).is_none() && cache.get(&id(2), now).is_some());
         cache.insert(id(1), Arc::new(Schema::Json { title: None }), BYTES_MAX - 1);
         assert_eq!((cache.schemas.len(), cache.bytes), (2, BYTES_MAX));
     }
@@ -115,12 +121,12 @@ mod tests {
     #[test]
     fn wrong_guesses_count_for_their_topic_and_expire() {
         let (mut cache, now) = (Cache::default(), Instant::now());
-        let [own, other] =
-            [1, 2].map(|topic| KeyKind { topic: Some(topic), value_schema: None, magnitude: 0 });
-        cache.insert_wrong_guess(own, now);
-        cache.insert_wrong_guess(own, now);
-        assert_eq!([own, other].map(|kind| cache.wrong_guesses(kind, now)), [2, 0]);
-        assert_eq!(cache.wrong_guesses(own, now + FAILURE_LIFETIME), 0);
+        let kind =
+            |topic: &str| KeyKind { topic: Some(topic.into()), value_schema: None, magnitude: 0 };
+        cache.insert_wrong_guess(kind("own"), now);
+        cache.insert_wrong_guess(kind("own"), now);
+        assert_eq!(["own", "other"].map(|topic| cache.wrong_guesses(&kind(topic), now)), [2, 0]);
+        assert_eq!(cache.wrong_guesses(&kind("own"), now + FAILURE_LIFETIME), 0);
     }
 
     #[test]
@@ -128,15 +134,15 @@ mod tests {
         let (mut cache, now) = (Cache::default(), Instant::now());
         cache.insert(id(1), Arc::new(Schema::Json { title: None }), 1);
         for number in 2..3 * FAILURES_MAX {
-            let error = DecodeError::Missing { schema: id(number), cause: String::new() };
+            let error = DecodeError::Missing { schema: id(number).schema, cause: String::new() };
             cache.insert_failure(id(number), error, now);
-            assert!(matches!(cache.get(id(number), now), Some(Err(_))));
-            assert!(cache.get(id(number + 1), now).is_none());
+            assert!(matches!(cache.get(&id(number), now), Some(Err(_))));
+            assert!(cache.get(&id(number + 1), now).is_none());
             assert!(cache.failures.len() <= FAILURES_MAX);
         }
         cache.insert_failure(id(2), DecodeError::Unavailable { cause: String::new() }, now);
-        assert!(matches!(cache.get(id(1), now), Some(Ok(_))));
-        assert!(matches!(cache.get(id(9999), now), Some(Err(_))));
-        assert!(cache.get(id(9999), now + FAILURE_LIFETIME).is_none());
+        assert!(matches!(cache.get(&id(1), now), Some(Ok(_))));
+        assert!(matches!(cache.get(&id(9999), now), Some(Err(_))));
+        assert!(cache.get(&id(9999), now + FAILURE_LIFETIME).is_none());
     }
 }

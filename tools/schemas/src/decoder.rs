@@ -1,7 +1,6 @@
 //! Decodes keys and values, and fetches their schemas when they first occur.
 
 use std::fmt;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use thalweg_schema_formats::{
 };
 use tokio::time::{Instant, timeout};
 
-use crate::cache::{Cache, KeyKind};
+use crate::cache::{Cache, KeyKind, Named};
 use crate::error::{DecodeError, RegistryError};
 use crate::registry::Registry;
 use crate::remote::{OptionsError, RegistryOptions};
@@ -87,8 +86,8 @@ impl DecodedRecord {
 #[derive(Clone, Default)]
 pub struct Decoder {
     shared: Option<Arc<Shared>>,
-    /// The hash of the topic's name, if it is known.
-    topic: Option<u64>,
+    /// The topic of the records, if it is known.
+    topic: Option<Arc<str>>,
     is_search: bool,
     parts: Parts,
 }
@@ -127,11 +126,11 @@ impl Decoder {
         Self { parts, ..self }
     }
 
-    /// A clone for the records of one topic, whose keys do not suffer from the integer keys of other topics.
+    /// A clone for the records of one topic, whose keys do not suffer from the integer keys of other topics. In the cluster's
+    /// registry, the subjects of the topic decide the context of an id.
     #[must_use]
     pub fn for_topic(&self, topic: &str) -> Self {
-        let topic = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(topic));
-        Self { topic, ..self.clone() }
+        Self { topic: Some(topic.into()), ..self.clone() }
     }
 
     /// The same for a search. It tries more keys, and reports the others as [`DecodeError::NotTried`].
@@ -186,22 +185,22 @@ impl Decoder {
         }
         let (shared, (id, payload)) = (self.shared.as_ref()?, split(key)?);
         let schema = SchemaKey::Id(id);
-        let value_schema = value.and_then(schema_id);
+        let (named, value_schema) = (self.named(schema), value.and_then(schema_id));
         let kind = KeyKind {
-            topic: self.topic,
+            topic: self.topic.clone(),
             // The ids in integer values differ from record to record.
             value_schema: value_schema.filter(|_| !value.is_some_and(may_be_coincidence)),
             magnitude: id.get().ilog2(),
         };
         let must_know = self.is_search && !id.is_unlikely();
         let guesses_max = if must_know { SEARCH_WRONG_GUESSES_MAX } else { WRONG_GUESSES_MAX };
-        let is_guess = shared.cached(schema).is_none();
-        if is_guess && shared.cache().wrong_guesses(kind, Instant::now()) >= guesses_max {
+        let is_guess = shared.cached(&named).is_none();
+        if is_guess && shared.cache().wrong_guesses(&kind, Instant::now()) >= guesses_max {
             let (json, annotations) =
                 (Err(DecodeError::NotTried { schema }), Annotations::default());
             return must_know.then_some(Decoded { schema, format: None, json, annotations });
         }
-        let decoded = shared.decode(schema, payload).await;
+        let decoded = shared.decode(&named, payload).await;
         let Annotations { type_name, raw_fields, .. } = &decoded.annotations;
         let has_type_of_value = type_name.is_some() && value_schema == Some(id);
         let has_schema = match &decoded.json {
@@ -219,13 +218,18 @@ impl Decoder {
     /// for the registry only if the schema is not cached and has not just failed.
     pub async fn decode(&self, bytes: &[u8]) -> Option<Decoded> {
         let (shared, (id, payload)) = (self.shared.as_ref()?, split(bytes)?);
-        self.reported(shared.decode(SchemaKey::Id(id), payload).await)
+        self.reported(shared.decode(&self.named(SchemaKey::Id(id)), payload).await)
     }
 
     /// The header has the indexes of a Protobuf message, which otherwise precede the payload.
     async fn decode_as(&self, header: (SchemaKey, &[u8]), payload: &[u8]) -> Option<Decoded> {
         let (shared, (schema, indexes)) = (self.shared.as_ref()?, header);
-        self.reported(shared.decode(schema, &[indexes, payload].concat()).await)
+        self.reported(shared.decode(&self.named(schema), &[indexes, payload].concat()).await)
+    }
+
+    fn named(&self, schema: SchemaKey) -> Named {
+        let has_contexts = self.uses_cluster() && matches!(schema, SchemaKey::Id(_));
+        Named { schema, topic: self.topic.clone().filter(|_| has_contexts) }
     }
 
     fn reported(&self, decoded: Decoded) -> Option<Decoded> {
@@ -242,10 +246,10 @@ impl fmt::Debug for Decoder {
 }
 
 impl Shared {
-    async fn decode(&self, id: SchemaKey, payload: &[u8]) -> Decoded {
+    async fn decode(&self, named: &Named, payload: &[u8]) -> Decoded {
         // A long run of records must not keep the other tasks of the thread waiting.
         tokio::task::yield_now().await;
-        let schema = self.schema(id).await;
+        let (id, schema) = (named.schema, self.schema(named).await);
         let format = schema.as_deref().ok().map(Schema::format);
         let decoded = schema.and_then(|schema| {
             schema.decode(payload).map_err(|cause| DecodeError::BadPayload { schema: id, cause })
@@ -257,51 +261,49 @@ impl Shared {
         Decoded { schema: id, format, json, annotations }
     }
 
-    async fn schema(&self, id: SchemaKey) -> Result<Arc<Schema>, DecodeError> {
-        if let Some(known) = self.cached(id) {
+    async fn schema(&self, named: &Named) -> Result<Arc<Schema>, DecodeError> {
+        if let Some(known) = self.cached(named) {
             return known;
         }
         // Boxed, so that the rare fetch does not enlarge the future of every record.
-        timeout(FETCH_MAX, Box::pin(self.load(id))).await.unwrap_or_else(|_elapsed| {
+        timeout(FETCH_MAX, Box::pin(self.load(named))).await.unwrap_or_else(|_elapsed| {
             let cause = format!("{}: no response within {FETCH_MAX:?}", self.registry);
-            Err(self.failed(id, DecodeError::Unavailable { cause }))
+            Err(self.failed(named, DecodeError::Unavailable { cause }))
         })
     }
 
-    async fn load(&self, id: SchemaKey) -> Result<Arc<Schema>, DecodeError> {
+    async fn load(&self, named: &Named) -> Result<Arc<Schema>, DecodeError> {
         let _fetching = self.fetching.lock().await;
-        if let Some(known) = self.cached(id) {
+        if let Some(known) = self.cached(named) {
             return known;
         }
-        let source = self.fetch(id).await.map_err(|error| {
-            self.failed(id, DecodeError::of(id, &error, self.registry.is_of_cluster()))
+        let id = named.schema;
+        let source = self.fetch(named).await.map_err(|error| {
+            self.failed(named, DecodeError::of(id, &error, self.registry.is_of_cluster()))
         })?;
         let bytes = source.bytes();
         let schema = Schema::compile(source).await.map(Arc::new);
         let schema = schema
-            .map_err(|cause| self.failed(id, DecodeError::BadSchema { schema: id, cause }))?;
-        self.cache().insert(id, Arc::clone(&schema), bytes);
+            .map_err(|cause| self.failed(named, DecodeError::BadSchema { schema: id, cause }))?;
+        self.cache().insert(named.clone(), Arc::clone(&schema), bytes);
         Ok(schema)
     }
 
-    async fn fetch(&self, id: SchemaKey) -> Result<Source, RegistryError> {
-        let mut document = self.registry.document(id).await?;
+    async fn fetch(&self, Named { schema, topic }: &Named) -> Result<Source, RegistryError> {
+        let (context, mut document) = self.registry.document(*schema, topic.as_deref()).await?;
         if document.format() == SchemaFormat::Json {
             // The payload is JSON already.
             document.references = None;
         }
-        // Other registries need not have the route that tells the context of a guid.
-        let needs_context = self.registry.is_of_cluster() && !document.references().is_empty();
-        let context = if needs_context { self.registry.locate(id).await?.0 } else { String::new() };
         self.registry.source(&context, document).await
     }
 
-    fn cached(&self, id: SchemaKey) -> Option<Result<Arc<Schema>, DecodeError>> {
-        self.cache().get(id, Instant::now())
+    fn cached(&self, named: &Named) -> Option<Result<Arc<Schema>, DecodeError>> {
+        self.cache().get(named, Instant::now())
     }
 
-    fn failed(&self, id: SchemaKey, error: DecodeError) -> DecodeError {
-        self.cache().insert_failure(id, error.clone(), Instant::now());
+    fn failed(&self, named: &Named, error: DecodeError) -> DecodeError {
+        self.cache().insert_failure(named.clone(), error.clone(), Instant::now());
         error
     }
 

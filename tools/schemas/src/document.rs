@@ -83,12 +83,10 @@ impl VersionName {
     /// The version that this name means in a schema of the subject `referrer`, whose context applies unless the name has its own.
     #[must_use]
     pub fn seen_from(&self, referrer: &str) -> Self {
-        match referrer.strip_prefix(":.").and_then(|rest| rest.split_once(':')) {
-            Some((context, _)) if !self.subject.starts_with(":.") => {
-                Self::new(&format!(":.{context}:{}", self.subject), self.version)
-            }
-            _ => self.clone(),
+        if self.subject.starts_with(":.") {
+            return self.clone();
         }
+        Self::new(&[split_context(referrer).0, &self.subject].concat(), self.version)
     }
 
     pub fn path(&self) -> String {
@@ -123,6 +121,12 @@ impl fmt::Display for VersionName {
         f.write_str(&self.subject)?;
         self.version.map_or(Ok(()), |version| write!(f, "@{version}"))
     }
+}
+
+/// The prefix `:.CONTEXT:` of a subject, which is empty without a context, and the rest.
+pub fn split_context(subject: &str) -> (&str, &str) {
+    let name = subject.strip_prefix(":.").and_then(|rest| rest.split_once(':'));
+    subject.split_at(subject.len() - name.map_or(subject, |(_, name)| name).len())
 }
 
 /// A name for a path or a query.

@@ -14,7 +14,7 @@ mod registry;
 mod remote;
 
 pub use decoder::{Decoded, DecodedRecord, Decoder, Parts};
-pub use document::{Document, Reference, Version, VersionName, escaped};
+pub use document::{Document, Reference, Version, VersionName, escaped, split_context};
 pub use error::{DecodeError, RegistryError};
 pub use registry::Registry;
 pub use remote::{OptionsError, RegistryOptions};

@@ -1,6 +1,6 @@
 //! Calls the REST API of a registry: the cluster's own through a client, or another registry over HTTP.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -8,10 +8,12 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thalweg_client::Admin;
-use thalweg_schema_formats::{IMPORTS_MAX, Import, SOURCE_BYTES_MAX, SchemaKey, Source, cause};
+use thalweg_schema_formats::{
+    IMPORTS_MAX, Import, SOURCE_BYTES_MAX, SchemaId, SchemaKey, Source, cause,
+};
 use tokio::time::timeout;
 
-use crate::document::Document;
+use crate::document::{Document, escaped, split_context};
 use crate::error::RegistryError;
 use crate::remote::{OptionsError, RegistryOptions, Remote};
 
@@ -110,18 +112,63 @@ impl Registry {
         }
     }
 
-    pub async fn document(&self, schema: SchemaKey) -> Result<Document, RegistryError> {
-        self.get(&path_of(schema)).await
+    /// The schema that a record of `topic` names, and the context of its references, as the prefix of its subjects.
+    pub(crate) async fn document(
+        &self,
+        schema: SchemaKey,
+        topic: Option<&str>,
+    ) -> Result<(String, Document), RegistryError> {
+        // Other registries need not have the routes that tell a context.
+        if !self.is_of_cluster() {
+            return Ok((String::new(), self.get(&path_of(schema)).await?));
+        }
+        let (context, id) = self.locate(schema, topic).await?;
+        let document =
+            self.get(&format!("/schemas/ids/{id}?subject={}", escaped(&context))).await?;
+        Ok((context, document))
     }
 
-    /// The context of a schema as the prefix of its subjects, and its id there. An id alone is in the default context.
-    pub async fn locate(&self, schema: SchemaKey) -> Result<(String, u32), RegistryError> {
-        if let SchemaKey::Id(id) = schema {
-            return Ok((String::new(), id.get()));
+    /// The context of a schema that a record of `topic` names, as the prefix of its subjects, and its id there.
+    pub async fn locate(
+        &self,
+        schema: SchemaKey,
+        topic: Option<&str>,
+    ) -> Result<(String, u32), RegistryError> {
+        match (schema, topic) {
+            (SchemaKey::Id(id), None) => Ok((String::new(), id.get())),
+            (SchemaKey::Id(id), Some(topic)) => Ok((self.context_of(id, topic).await?, id.get())),
+            (SchemaKey::Guid(_), _) => {
+                let ids: Vec<IdInContext> = self.get(&format!("{}/ids", path_of(schema))).await?;
+                let first = ids.first().map(|it| (format!(":{}:", it.context), it.id));
+                first.ok_or_else(|| RegistryError::Unexpected(format!("schema {schema} has no id")))
+            }
         }
-        let ids: Vec<IdInContext> = self.get(&format!("{}/ids", path_of(schema))).await?;
-        let first = ids.first().map(|it| (format!(":{}:", it.context), it.id));
-        first.ok_or_else(|| RegistryError::Unexpected(format!("schema {schema} has no id")))
+    }
+
+    /// The first context in which a subject of the topic has the id. The default context comes first, and is the last resort.
+    async fn context_of(&self, id: SchemaId, topic: &str) -> Result<String, RegistryError> {
+        let is_of_topic = |subject: &&String| {
+            matches!(split_context(subject).1.strip_prefix(topic), Some("-key" | "-value"))
+        };
+        let path = format!("/subjects?deleted=true&subjectPrefix=:*:{}-", escaped(topic));
+        let subjects: Vec<String> = self.get(&path).await?;
+        let contexts: BTreeSet<_> =
+            subjects.iter().filter(is_of_topic).map(|it| split_context(it).0).collect();
+        if contexts.iter().all(|it| it.is_empty()) {
+            return Ok(String::new());
+        }
+        for context in contexts {
+            let path =
+                format!("/schemas/ids/{id}/subjects?deleted=true&subject={}", escaped(context));
+            let holders: Vec<String> = match self.get(&path).await {
+                Err(error) if matches!(error.status(), Some(403 | 404)) => continue,
+                holders => holders?,
+            };
+            if holders.iter().any(|it| is_of_topic(&it)) {
+                return Ok(context.to_owned());
+            }
+        }
+        Ok(String::new())
     }
 
     /// Fetches the references of a schema, depth first. Only the context of its `subject` matters.

@@ -6,6 +6,7 @@ use futures_util::future::try_join_all;
 use serde::Serialize;
 use thalweg_schemas::{
     Reference, Registry, SchemaFormat, SchemaId, SchemaKey, Version, VersionName, escaped,
+    split_context,
 };
 use tokio::time::timeout;
 
@@ -134,9 +135,11 @@ pub async fn version_of(
     topic: Option<&str>,
 ) -> Result<VersionName, Failure> {
     let missing = || Failure::new(FailureKind::NotFound, format!("no subject has schema {schema}"));
-    let (context, id) = registry.locate(schema).await?;
+    let (context, id) = registry.locate(schema, topic).await?;
     let path = format!("/schemas/ids/{id}/versions?deleted=true&subject={}", escaped(&context));
     let names: Vec<VersionName> = registry.get(&path).await?;
-    let is_foreign = |name: &VersionName| name.subject.rsplit_once('-').map(|it| it.0) != topic;
+    let is_foreign = |name: &VersionName| {
+        split_context(&name.subject).1.rsplit_once('-').map(|it| it.0) != topic
+    };
     names.into_iter().min_by_key(is_foreign).ok_or_else(missing)
 }

@@ -128,7 +128,7 @@ fn references_stay_in_the_context_of_their_schema() {
     let value = r#"{"id":7,"customer":{"nom":"Zoë"}}"#;
     site.run_with("produce orders --value-schema :.eu:orders-value --message Order", value).good();
 
-    // Only a guid tells readers the context.
+    // The subjects of both contexts have this id, so only a guid tells readers the context.
     let bytes = site.json("consume orders")["value_base64"]
         .as_str()
         .map(|it| STANDARD.decode(it).unwrap())
@@ -137,6 +137,33 @@ fn references_stay_in_the_context_of_their_schema() {
     site.run_with("produce orders --format json", &with_guid(&shown, &bytes)).good();
     assert_eq!(site.json("consume orders --from 1")["value"], value);
     assert_eq!(site.json(&format!("schema show --id {}", shown["guid"].as_str().unwrap())), shown);
+}
+
+#[test]
+fn subjects_of_a_topic_tell_the_context_of_an_id() {
+    let site = Site::with_orders();
+    site.run("topic create bills -p 1").good();
+    site.add(":.asia:bills-values", r#""int""#).good();
+    site.add(":.eu:order", &order(&[optional_note()])).good();
+    site.add(":.eu:bills-key", r#""string""#).good();
+    let bill =
+        json!({"type": "record", "name": "Bill", "fields": [{"name": "of", "type": "Order"}]});
+    site.add(":.eu:bills-value --reference Order=order", &bill.to_string()).good();
+    // The default context has other schemas with the same ids.
+    site.add("second", r#""int""#).good();
+    site.add("third", r#""long""#).good();
+    let value = r#"{"of":{"id":7,"note":null}}"#;
+    site.run_with("produce bills --value-schema :.eu:bills-value", value).good();
+    site.run_with("produce orders --value-schema third", "3").good();
+
+    assert_eq!(site.values("bills"), format!("{value}\n"));
+    assert_eq!(site.run("find bills --field of.id=7 --format %o").good().stdout, "0\n");
+    // The console has one cache for all topics.
+    let http = site.http();
+    let shown = |topic| http.get(&format!("/v1/topics/{topic}/records")).json()["value"].take();
+    assert_eq!([shown("orders"), shown("bills")], ["3", value]);
+    let link = http.get("/schemas?id=3&topic=bills");
+    assert!(link.header("location").unwrap().contains("bills-value"));
 }
 
 #[test]
