@@ -25,7 +25,7 @@ pub(crate) enum SchemaCommand {
     Set(SetArgs),
     /// Delete a subject or one of its versions
     Delete(DeleteArgs),
-    /// Copy another registry with its ids, versions, soft deletions and levels
+    /// Copy another registry with its ids, versions, soft deletions, levels and modes
     Import(ImportArgs),
 }
 

@@ -1,4 +1,4 @@
-//! Copies another registry into the cluster's, with its ids, versions, soft deletions and levels.
+//! Copies another registry into the cluster's, with its ids, versions, soft deletions, levels and modes.
 //!
 //! Everything is read before anything is written. Each step looks at the target first, so an import can be repeated. A version
 //! that the target refuses is reported, and so are those that refer to it: the target may have another schema under that name.
@@ -8,10 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::try_join_all;
 use serde::Serialize;
 use serde::de::IgnoredAny;
-use serde_json::{Map, Value, json};
-use thalweg_schemas::{Reference, Registry, RegistryError, Version, VersionName, escaped};
+use serde_json::{Map, Value};
+use thalweg_schemas::{
+    Reference, Registry, RegistryError, Version, VersionName, escaped, split_context,
+};
 
 use super::change::{setting_path, settings};
+use super::modes::{self, TargetModes};
 use crate::{Failure, FailureKind};
 
 /// The number of subjects that are read at a time.
@@ -48,8 +51,9 @@ pub struct Import {
     deleted: BTreeSet<VersionName>,
     /// The key `None` stands for the whole registry.
     configs: BTreeMap<Option<String>, Config>,
-    /// The mode of the target before the import, once the import may have changed it.
-    former_mode: Option<String>,
+    /// The own modes of contexts and subjects.
+    modes: BTreeMap<String, String>,
+    target_modes: TargetModes,
     report: ImportReport,
 }
 
@@ -57,6 +61,7 @@ struct Subject {
     versions: Vec<Version>,
     live: Vec<i32>,
     config: Option<Config>,
+    mode: Option<String>,
     has_associations: bool,
 }
 
@@ -65,12 +70,26 @@ impl Import {
     pub async fn read(source: &Registry, progress: impl Fn(usize, usize)) -> Result<Self, Failure> {
         let (mut import, mut versions) = (Self::default(), BTreeMap::new());
         let (contexts, names) = list(source).await?;
+        // Some registries have no modes, and refuse the question with any status.
+        let registry_mode = match offered(modes::own(source, None).await) {
+            Err(error @ RegistryError::Refused { .. }) => {
+                import.report.warnings.push(format!("the modes are left out: {error}"));
+                None
+            }
+            mode => mode?.flatten(),
+        };
+        let has_modes = registry_mode.is_some();
+        for context in contexts.iter().filter(|_| has_modes) {
+            let mode = offered(modes::own(source, Some(context)).await)?.flatten();
+            import.add_mode(context, mode, registry_mode.as_deref());
+        }
         for scope in contexts.into_iter().map(Some).chain([None]) {
             let config = offered(source.get(&setting_path("config", scope.as_deref())).await)?;
             import.configs.extend(config.map(|config| (scope, config)));
         }
         for chunk in names.chunks(SUBJECTS_AT_ONCE) {
-            let reads: Vec<_> = chunk.iter().map(|name| read_subject(source, name)).collect();
+            let reads: Vec<_> =
+                chunk.iter().map(|name| read_subject(source, name, has_modes)).collect();
             for (name, subject) in chunk.iter().zip(try_join_all(reads).await?) {
                 for version in subject.versions {
                     if !subject.live.contains(&version.version) {
@@ -79,6 +98,7 @@ impl Import {
                     versions.insert(version.name(), version);
                 }
                 import.configs.extend(subject.config.map(|config| (Some(name.clone()), config)));
+                import.add_mode(name, subject.mode, registry_mode.as_deref());
                 if subject.has_associations {
                     import.report.warnings.push(format!(
                         "the associations of {name} are left out; serializers then use TOPIC-key and TOPIC-value"
@@ -90,6 +110,14 @@ impl Import {
         }
         import.versions = references_first(versions);
         Ok(import)
+    }
+
+    /// Some registries show the default as the mode of each subject. Here it would override a later mode of the registry.
+    fn add_mode(&mut self, scope: &str, mode: Option<String>, registry_mode: Option<&str>) {
+        let inherited =
+            self.modes.get(split_context(scope).0).map(String::as_str).or(registry_mode);
+        let mode = mode.filter(|mode| mode != "READWRITE" || inherited != Some("READWRITE"));
+        self.modes.extend(mode.map(|mode| (scope.to_owned(), mode)));
     }
 
     /// Tells `progress` how many versions are done, and how many there are. [`Self::finish`] must follow, also after a failure.
@@ -118,19 +146,21 @@ impl Import {
         for (scope, config) in std::mem::take(&mut self.configs) {
             self.copy_config(target, scope.as_deref(), config).await?;
         }
+        for (scope, mode) in std::mem::take(&mut self.modes) {
+            if let Err(reason) = conflict(self.target_modes.set(target, &scope, &mode).await)? {
+                self.report.conflicts.push(format!("the mode of {scope}: {reason}"));
+            }
+        }
         Ok(())
     }
 
-    /// Gives the target its former mode back.
+    /// Gives the target the former modes back that the source has not replaced.
     pub async fn finish(mut self, target: &Registry) -> Result<ImportReport, Failure> {
         let way_out = "`thalweg schema set --mode readwrite` lets producers register schemas";
-        if let Some(mode) = &self.former_mode {
-            set_mode(target, mode).await.map_err(|failure| {
-                failure.map_text(|text| {
-                    format!("{text}\n  hint: if the mode is still IMPORT, {way_out}")
-                })
-            })?;
-        }
+        self.target_modes.restore(target).await.map_err(|failure| {
+            failure
+                .map_text(|text| format!("{text}\n  hint: if the mode is still IMPORT, {way_out}"))
+        })?;
         if settings(target, None).await?.mode == "IMPORT" {
             self.report.warnings.push(format!("the registry stays in mode IMPORT; {way_out}"));
         }
@@ -146,28 +176,13 @@ impl Import {
                 && known.document.references() == version.document.references()
         };
         if !known.as_ref().is_some_and(is_same) {
-            self.enter_import_mode(target).await?;
+            self.target_modes.allow_import(target, &version.subject).await?;
             let path = format!("/subjects/{}/versions", escaped(&version.subject));
             target.send::<IgnoredAny>("POST", &path, version).await?;
         }
         let report = &mut self.report;
         *(if known.is_none() { &mut report.imported } else { &mut report.unchanged }) += 1;
         Ok(())
-    }
-
-    /// The mode of the whole registry also keeps producers from taking an id that is still to be copied.
-    async fn enter_import_mode(&mut self, target: &Registry) -> Result<(), Failure> {
-        if self.former_mode.is_some() {
-            return Ok(());
-        }
-        // Set first, because a cancelled call may take effect.
-        self.former_mode = Some(settings(target, None).await?.mode);
-        set_mode(target, "IMPORT").await.map_err(|failure| {
-            if failure.kind() != FailureKind::Unavailable {
-                self.former_mode = None;
-            }
-            Failure::failed(format!("cannot set the mode IMPORT: {}", failure.into_text()))
-        })
     }
 
     async fn copy_deletion(
@@ -179,7 +194,7 @@ impl Import {
             return Ok(());
         }
         // Only this mode allows deleting a version that others refer to.
-        self.enter_import_mode(target).await?;
+        self.target_modes.allow_import(target, &name.subject).await?;
         let deleted = RegistryError::optional(target.delete::<IgnoredAny>(&name.path()).await);
         if let Err(reason) = conflict(deleted.map_err(Failure::from))? {
             self.report.conflicts.push(format!("the deletion of {name}: {reason}"));
@@ -207,6 +222,9 @@ impl Import {
         if changes.is_empty() {
             return Ok(());
         }
+        if let Some(scope) = scope {
+            self.target_modes.lift(target, scope).await?;
+        }
         let sent = target.send::<IgnoredAny>("PUT", &path, &changes).await;
         if let Err(reason) = conflict(sent.map_err(Failure::from))? {
             self.report.conflicts.push(format!("the settings of {owner}: {reason}"));
@@ -215,11 +233,6 @@ impl Import {
         }
         Ok(())
     }
-}
-
-async fn set_mode(target: &Registry, mode: &str) -> Result<(), Failure> {
-    target.send::<IgnoredAny>("PUT", "/mode?force=true", &json!({ "mode": mode })).await?;
-    Ok(())
 }
 
 /// Separates a refusal of one change from a failure that ends the import.
@@ -253,7 +266,7 @@ async fn list(source: &Registry) -> Result<(Vec<String>, Vec<String>), Failure> 
     Ok((prefixes, names.into_iter().collect()))
 }
 
-async fn read_subject(source: &Registry, name: &str) -> Result<Subject, Failure> {
+async fn read_subject(source: &Registry, name: &str, has_modes: bool) -> Result<Subject, Failure> {
     let path = format!("/subjects/{}/versions", escaped(name));
     // In this order, a version that is registered meanwhile is not taken for deleted.
     let all: Vec<i32> = source.find(&format!("{path}?deleted=true")).await?.unwrap_or_default();
@@ -265,10 +278,12 @@ async fn read_subject(source: &Registry, name: &str) -> Result<Subject, Failure>
         versions.push(version);
     }
     let config = offered(source.get(&setting_path("config", Some(name))).await)?;
+    let mode =
+        if has_modes { offered(modes::own(source, Some(name)).await)?.flatten() } else { None };
     let associations =
         source.get::<Vec<IgnoredAny>>(&format!("/associations/subjects/{}", escaped(name))).await;
     let has_associations = associations.is_ok_and(|it| !it.is_empty());
-    Ok(Subject { versions, live, config, has_associations })
+    Ok(Subject { versions, live, config, mode, has_associations })
 }
 
 /// The versions that a version refers to, with the names that a list of subjects has.

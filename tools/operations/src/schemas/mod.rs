@@ -6,6 +6,7 @@ mod add;
 mod change;
 mod failure;
 mod import;
+mod modes;
 mod subjects;
 mod text;
 mod topic;

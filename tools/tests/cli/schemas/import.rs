@@ -60,6 +60,31 @@ fn import_keeps_ids_deletions_and_levels() {
 }
 
 #[test]
+fn modes_are_copied_and_do_not_stop_a_later_import() {
+    let (source, target) = (Site::with_orders(), Site::start());
+    let scopes = ["orders-value", ":.test:a", ":.test:open", ""];
+    let modes = || scopes.map(|it| target.json(&format!("schema set {it}"))["mode"].take());
+    source.add(":.test:a", r#""int""#).good();
+    source.add(":.test:open", r#""int""#).good();
+    for line in
+        ["orders-value --mode readonly", ":.test: --mode readonly", ":.test:open --mode readwrite"]
+    {
+        source.run(&format!("schema set {line}")).good();
+    }
+    import(&source, &target).good();
+    assert_eq!(modes(), ["READONLY", "READONLY", "READWRITE", "READWRITE"]);
+
+    source.run("schema set orders-value --mode default --compatibility full").good();
+    source.add("orders-value", &order(&[optional_note()])).good();
+    source.add(":.test:open", r#""long""#).good();
+    // The source is frozen for its last import, and the target must not be.
+    source.run("schema set --mode readonly").good();
+    assert_eq!(import(&source, &target).good().json()["imported"], 2);
+    assert_eq!(target.json("schema set orders-value")["compatibility"], "FULL");
+    assert_eq!(modes(), ["READONLY", "READONLY", "READWRITE", "READWRITE"]);
+}
+
+#[test]
 fn conflict_is_reported_with_its_referrers() {
     let (source, target) = (source(), Site::start());
     target.add("z-customer", r#"{"type":"enum","name":"Customer","symbols":["A"]}"#).good();
@@ -87,6 +112,8 @@ fn features_that_are_left_out_are_named() {
         ("/subjects/a/versions/4?deleted=true", version),
         ("/config", json!({"compatibilityLevel": "NONE"})),
         ("/config/a", json!({"compatibilityLevel": "FULL", "compatibilityGroup": "major"})),
+        ("/mode", json!({"mode": "READWRITE"})),
+        ("/mode/a", json!({"mode": "READWRITE"})),
         ("/associations/subjects/a", json!([{"resourceName": "orders"}])),
     ] {
         source.add_document(path, &document);
@@ -100,4 +127,8 @@ fn features_that_are_left_out_are_named() {
         [&shown["version"], &shown["id"], &shown["compatibility"]],
         [&json!(4), &json!(70), &json!("FULL")]
     );
+    target.run("schema set --mode readonly").good();
+    assert_eq!(target.json("schema set a")["mode"], "READONLY");
+    source.respond("/mode", 500, "");
+    import().failed(0, &["the modes are left out"]);
 }

@@ -1,0 +1,101 @@
+//! The modes that an import changes in its target, and gives back at its end.
+
+use std::collections::BTreeMap;
+
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use thalweg_schemas::{Registry, RegistryError, split_context};
+
+use super::change::{setting_path, settings};
+use crate::{Failure, FailureKind};
+
+#[derive(Serialize, Deserialize)]
+struct ModeBody {
+    mode: String,
+}
+
+/// Each former mode is noted before its change, because a cancelled call may take effect.
+#[derive(Debug, Default)]
+pub(super) struct TargetModes {
+    /// The former mode of the whole registry, once the import may have changed it.
+    of_registry: Option<String>,
+    /// The contexts and subjects that the import has written to, each with the own mode that it is to get back.
+    lifted: BTreeMap<String, Option<String>>,
+}
+
+impl TargetModes {
+    /// Makes the mode `IMPORT` apply to a subject. As the mode of the whole registry, it also keeps producers from taking an
+    /// id that is still to be copied.
+    pub(super) async fn allow_import(
+        &mut self,
+        target: &Registry,
+        subject: &str,
+    ) -> Result<(), Failure> {
+        if self.of_registry.is_none() {
+            self.of_registry = Some(settings(target, None).await?.mode);
+            force(target, None, "IMPORT").await.map_err(|failure| {
+                if failure.kind() != FailureKind::Unavailable {
+                    self.of_registry = None;
+                }
+                Failure::failed(format!("cannot set the mode IMPORT: {}", failure.into_text()))
+            })?;
+        }
+        self.lift(target, subject).await
+    }
+
+    /// Removes the own modes of a scope and of its context, which would override the mode of the registry. An earlier import
+    /// may have copied them.
+    pub(super) async fn lift(&mut self, target: &Registry, scope: &str) -> Result<(), Failure> {
+        for scope in [split_context(scope).0, scope] {
+            if scope.is_empty() || self.lifted.contains_key(scope) {
+                continue;
+            }
+            let mode = own(target, Some(scope)).await?;
+            self.lifted.insert(scope.to_owned(), mode.clone());
+            if mode.is_some() {
+                let path = setting_path("mode", Some(scope));
+                RegistryError::optional(target.delete::<IgnoredAny>(&path).await)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a context or a subject a mode that lasts.
+    pub(super) async fn set(
+        &mut self,
+        target: &Registry,
+        scope: &str,
+        mode: &str,
+    ) -> Result<(), Failure> {
+        force(target, Some(scope), mode).await?;
+        self.lifted.remove(scope);
+        Ok(())
+    }
+
+    /// Begins with the whole registry, whose mode concerns all producers.
+    pub(super) async fn restore(&self, target: &Registry) -> Result<(), Failure> {
+        if let Some(mode) = &self.of_registry {
+            force(target, None, mode).await?;
+        }
+        for (scope, mode) in &self.lifted {
+            if let Some(mode) = mode {
+                force(target, Some(scope), mode).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The own mode of a context or a subject, or the mode of the whole registry.
+pub(super) async fn own(
+    registry: &Registry,
+    scope: Option<&str>,
+) -> Result<Option<String>, RegistryError> {
+    Ok(registry.find::<ModeBody>(&setting_path("mode", scope)).await?.map(|body| body.mode))
+}
+
+async fn force(target: &Registry, scope: Option<&str>, mode: &str) -> Result<(), Failure> {
+    let path = format!("{}?force=true", setting_path("mode", scope));
+    target.send::<IgnoredAny>("PUT", &path, &ModeBody { mode: mode.to_owned() }).await?;
+    Ok(())
+}
