@@ -24,8 +24,8 @@ impl Partition {
         self.until(|| self.knows_high_watermark()).await;
     }
 
-    /// Waits until every in-sync replica has deleted the records below `log_start`, or until this one no longer leads. The
-    /// caller has to set a deadline.
+    /// Waits until every in-sync replica has deleted the records below `log_start`, or until this one no longer leads. A mirror
+    /// also needs `min.insync.replicas`. The caller has to set a deadline.
     pub async fn deleted_in_sync(
         self: &Arc<Self>,
         log_start: Offset,
@@ -36,7 +36,10 @@ impl Partition {
             replica.map_or(true, |replica| replica.leader().is_none_or(starts_there))
         };
         self.until(is_over).await;
-        self.check_leads(LeaderEpoch::UNCHECKED).map(drop)
+        self.check_leads(LeaderEpoch::UNCHECKED)?;
+        // With too few replicas in sync, a replica outside the ISR may be elected. It would still have the records of a mirror,
+        // and would append the copier's next gap without a seal.
+        if self.is_mirror() { self.check_can_commit() } else { Ok(()) }
     }
 
     async fn until(self: &Arc<Self>, holds: impl Fn() -> bool) {
