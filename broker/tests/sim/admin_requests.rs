@@ -8,6 +8,7 @@ use thalweg_protocol::{BrokerId, Offset};
 use crate::faults::Fault;
 use crate::machine::{broker_of, index_of};
 use crate::messages::Node;
+use crate::mixed::LOSSY;
 use crate::scenario::TOPIC;
 use crate::topic::is_synced;
 use crate::totals::Alteration;
@@ -34,7 +35,10 @@ impl World {
     }
 
     pub fn delete_records(&mut self, index: usize) -> bool {
-        if self.delete_at_source() {
+        // Leave some deletions for the output of transactions.
+        if (self.transactions.is_none() || self.migration.is_some() && self.rng.bool())
+            && self.delete_at_source()
+        {
             return true;
         }
         let process = self.machines[index].process.as_ref();
@@ -78,19 +82,20 @@ impl World {
     /// Changes a topic setting, so that the next image changes the topic but no partition.
     pub fn alter_segment_bytes(&mut self) -> bool {
         let bytes = self.rng.u32(1_024..20_000).to_string();
-        self.alter_topic(None, vec![("segment.bytes", bytes)])
+        self.alter_topic(TOPIC, None, vec![("segment.bytes", bytes)])
     }
 
-    /// Changes the topic from `synced` to `replicated`, or back.
+    /// Changes the topic from `synced` to `replicated`, or back. A mixed history has a topic of its own for that.
     pub fn alter_durability(&mut self) -> bool {
         let Some(image) = self.controller().map(|it| it.core.image()) else { return false };
-        let topic = image.topic_named(TOPIC).unwrap();
+        let topic = image.topic_named(LOSSY).or_else(|| image.topic_named(TOPIC)).unwrap();
         let (alteration, durability) = if is_synced(topic) {
             (Alteration::ToReplicated, "replicated")
         } else {
             (Alteration::ToSynced, "synced")
         };
-        let is_altered = self.alter_topic(None, vec![("durability", durability.to_owned())]);
+        let configs = vec![("durability", durability.to_owned())];
+        let is_altered = self.alter_topic(topic.name.as_str(), None, configs);
         self.totals.count_alteration(alteration, is_altered);
         is_altered
     }
@@ -109,7 +114,7 @@ impl World {
         let others = topic.insync_replicas_min()..=self.machines.len();
         let others = others.filter(|it| *it != current);
         let factor = self.rng.choice(others.collect::<Vec<usize>>()).unwrap();
-        let is_altered = self.alter_topic(Some(i16::try_from(factor).unwrap()), Vec::new());
+        let is_altered = self.alter_topic(TOPIC, Some(i16::try_from(factor).unwrap()), Vec::new());
         let is_more = factor > current;
         let alteration = if is_more { Alteration::MoreReplicas } else { Alteration::FewerReplicas };
         self.totals.count_alteration(alteration, is_altered);
@@ -118,12 +123,13 @@ impl World {
 
     fn alter_topic(
         &mut self,
+        name: &str,
         replication_factor: Option<i16>,
         configs: Vec<(&str, String)>,
     ) -> bool {
         let Some(controller) = &mut self.machines[self.controller].process else { return false };
         let change = TopicChange {
-            name: TOPIC.to_owned(),
+            name: name.to_owned(),
             replication_factor,
             configs: configs
                 .into_iter()

@@ -12,6 +12,7 @@ use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing}
 use crate::mirrors::Tasks;
 use crate::producer::Producer;
 use crate::queues::Worker;
+use crate::schemas::Registrar;
 use crate::transactions::{CommittedReader, Copier};
 
 /// Time without an answer after which another broker is asked.
@@ -102,6 +103,7 @@ pub enum Role {
     Copier(Box<Copier>),
     CommittedReader(CommittedReader),
     Worker(Box<Worker>),
+    Registrar(Registrar),
     /// A copier of a mirror, or a client that has moved with it.
     Tasks(Tasks),
     /// Keeps the responses to the requests that a script sends.
@@ -127,6 +129,7 @@ impl Client {
             Role::Copier(copier) => copier.run(now, &mut self.leaders, rng),
             Role::CommittedReader(reader) => reader.run(now, &mut self.leaders, rng),
             Role::Worker(worker) => worker.run(now, &mut self.leaders, rng),
+            Role::Registrar(registrar) => registrar.run(now, &mut self.leaders, rng),
             Role::Tasks(tasks) => tasks.run(now, &mut self.leaders),
             Role::Scripted(_) => Vec::new(),
         };
@@ -147,6 +150,7 @@ impl Client {
                     Role::Copier(it) => it.served(number, &served, now, leaders, rng),
                     Role::CommittedReader(it) => it.served(number, &served, leaders),
                     Role::Worker(it) => it.served(number, &served, now, leaders, rng),
+                    Role::Registrar(it) => it.served(number, &served, leaders),
                     Role::Tasks(it) => it.served(number, &served),
                     Role::Scripted(responses) => return responses.push((number, served)),
                 };
@@ -164,6 +168,7 @@ impl Client {
                         Role::Copier(copier) => copier.disconnected(),
                         Role::CommittedReader(reader) => reader.disconnected(),
                         Role::Worker(worker) => worker.disconnected(),
+                        Role::Registrar(registrar) => registrar.disconnected(),
                         Role::Tasks(tasks) => tasks.disconnected(),
                         Role::Scripted(_) => {}
                     }

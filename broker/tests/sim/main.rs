@@ -8,7 +8,7 @@
 //!
 //! The tests are in `random`, `rare` and `defects`. Some histories also move replicas (`moves`),
 //! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), copy another cluster
-//! (`mirrors`), or combine these.
+//! (`mirrors`), or combine some of these. `mixed` histories have all of them, and a schema registry (`schemas`).
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -35,6 +35,7 @@ mod lagging;
 mod machine;
 mod messages;
 mod mirrors;
+mod mixed;
 mod moves;
 mod network;
 mod observed_log;
@@ -48,6 +49,7 @@ mod records;
 mod recovery;
 mod repairs;
 mod scenario;
+mod schemas;
 mod script;
 mod segments;
 mod setup;

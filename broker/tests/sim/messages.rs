@@ -12,6 +12,7 @@ use thalweg_migration::plan::{TargetAnswer, TargetRequest};
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 use thalweg_queues::{self as queues, Letters};
 
+use crate::schemas::RegistryCall;
 use crate::transactions::{Body, Call, Reply};
 
 /// A machine with its broker, or a client, by index.
@@ -95,6 +96,7 @@ pub enum ClientRequest {
         at: TopicPartition,
         request: TargetRequest,
     },
+    Registry(RegistryCall),
 }
 
 /// The answer to a client.
@@ -111,6 +113,8 @@ pub enum ClientResponse {
     Transaction(Box<Reply>),
     Received(Box<queues::Response>),
     Mirror(TargetAnswer),
+    /// With the end of the log that the registry had replayed.
+    Registry(thalweg_registry::Response, Offset),
     Failed(ErrorCode),
 }
 
@@ -151,7 +155,12 @@ impl Message {
                     _,
                     ClientRequest::Produce { .. } | ClientRequest::AppendLetters { .. }
                 )
-        ) || matches!(self.body(), Some(Body::Shard(Request::Queue(_) | Request::StartQueue(..))))
+        ) || self.body().is_some_and(|body| !matches!(body, Body::Read(_)))
+            // A permit lets a write go on, and a confirmation is stored in the shard.
+            || matches!(
+                self.reply(),
+                Some(Reply::Marked(..) | Reply::Shard(Answer::Permit(_) | Answer::Marked(_)))
+            )
     }
 
     /// Whether the message repeats regularly, so that recorded histories omit it.

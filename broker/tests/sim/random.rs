@@ -1,6 +1,9 @@
 //! Runs random histories. `SEED=7` repeats a history, and `N=50` also runs the 49 seeds after it.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Mutex;
+use std::thread;
 
 use thalweg_harness::number;
 
@@ -24,12 +27,15 @@ const ALL_TIERING: u64 = 1_000;
 /// The number of histories with a mirror in which every fault and the rarer events are expected.
 const ALL_MIRRORS: u64 = 200;
 
+/// The number of mixed histories in which every fault, every operation and the events of each feature are expected.
+const ALL_MIXED: u64 = 1_000;
+
 /// The number of histories with a queue in which every kind of fault is expected, and the rarer events.
 const ALL_FAULTS: u64 = 5 * ROUND;
 /// The number of histories of their theme in which every kind of damage is expected.
 const ALL_DAMAGES: u64 = 20;
 
-/// A long run reports its progress after this many histories.
+/// A long run reports its progress after this many histories, and uses all cores.
 const PROGRESS_INTERVAL: u64 = 100;
 
 /// Runs the seeds that `SEED` and `N` name, or else these seeds. Goes on after a failure.
@@ -37,36 +43,69 @@ fn run(seeds: Range<u64>, setup: Setup) -> Totals {
     let setup = Setup { theme: setup.theme.or_else(Theme::from_environment), ..setup };
     let seeds = number("SEED").map_or(seeds, |seed| seed..seed + 1);
     let seeds = seeds.start..number("N").map_or(seeds.end, |count| seeds.start + count);
-    let (mut totals, mut failures) = (Totals::default(), Vec::new());
-    for (seed, count) in seeds.zip(1_u64..) {
-        let (result, world) = scenario::run(seed, History::default(), setup.mixed(seed));
-        totals.add(&world.totals);
-        if let Err(wrong) = result {
-            if failures.is_empty() {
-                show_events(seed, setup, &wrong);
-            }
-            let headline = wrong.lines().next().unwrap_or_default();
-            let failure = format!("{} ({:?}): {headline}", setup.command(seed), world.theme);
-            eprintln!("failed: {failure}");
-            failures.push(failure);
+    let is_long = seeds.end - seeds.start >= PROGRESS_INTERVAL;
+    let threads = if is_long { thread::available_parallelism().map_or(1, usize::from) } else { 1 };
+    let search = Mutex::new(Search {
+        seeds,
+        ended: 0,
+        totals: Totals::default(),
+        failures: BTreeMap::new(),
+    });
+    thread::scope(|scope| {
+        for _ in 1..threads {
+            scope.spawn(|| take_part(&search, setup));
         }
-        if count.is_multiple_of(PROGRESS_INTERVAL) {
-            eprintln!("up to seed {seed}: {} of {count} histories have failed", failures.len());
-        }
+        take_part(&search, setup);
+    });
+    let Search { totals, failures, .. } = search.into_inner().unwrap();
+    if let Some((seed, wrong)) = failures.first_key_value() {
+        show_events(*seed, setup, wrong);
     }
     eprintln!("{totals}");
-    assert!(
-        failures.is_empty(),
-        "to get all events, add HISTORY=FILE to:\n{}",
-        failures.join("\n")
-    );
+    let lines: Vec<_> =
+        failures.iter().map(|(seed, wrong)| headline(*seed, setup, wrong)).collect();
+    assert!(lines.is_empty(), "to get all events, add HISTORY=FILE to:\n{}", lines.join("\n"));
     assert_not_vacuous(&totals, setup);
     totals
 }
 
+/// The state that the threads of a run share.
+struct Search {
+    /// The seeds that no thread has taken yet.
+    seeds: Range<u64>,
+    ended: u64,
+    totals: Totals,
+    /// The violated invariant of each failed seed.
+    failures: BTreeMap<u64, String>,
+}
+
+/// Runs histories until no seed is left.
+fn take_part(search: &Mutex<Search>, setup: Setup) {
+    let next = || search.lock().unwrap().seeds.next();
+    while let Some(seed) = next() {
+        let (result, world) = scenario::run(seed, History::default(), setup.of_seed(seed));
+        let Search { ended, totals, failures, .. } = &mut *search.lock().unwrap();
+        totals.add(&world.totals);
+        if let Err(wrong) = result {
+            eprintln!("failed: {}", headline(seed, setup, &wrong));
+            failures.insert(seed, wrong);
+        }
+        *ended += 1;
+        if ended.is_multiple_of(PROGRESS_INTERVAL) {
+            eprintln!("around seed {seed}: {} of {ended} histories have failed", failures.len());
+        }
+    }
+}
+
+/// A failure in one line, with the command that repeats it.
+fn headline(seed: u64, setup: Setup, wrong: &str) -> String {
+    let (command, theme) = (setup.command(seed), setup.of_seed(seed).theme_of(seed));
+    format!("{command} ({theme:?}): {}", wrong.lines().next().unwrap_or_default())
+}
+
 /// Repeats a failed history with recording on, to show the events that led to the failure.
 fn show_events(seed: u64, setup: Setup, wrong: &str) {
-    let (again, world) = scenario::run(seed, History::recording(), setup.mixed(seed));
+    let (again, world) = scenario::run(seed, History::recording(), setup.of_seed(seed));
     assert_eq!(again.err().as_deref(), Some(wrong), "seed {seed} has two histories");
     world.history.save();
     eprintln!("{}\nseed {seed}: {wrong}", world.history.last_events());
@@ -80,6 +119,9 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
     }
     if setup.theme.is_some() || count < ROUND {
         return;
+    }
+    if setup.is_mixed {
+        return totals.assert_mixed(count >= ALL_MIXED);
     }
     if setup.has_mirror {
         return totals.assert_mirrors(setup, count >= ALL_MIRRORS);
@@ -151,9 +193,24 @@ fn mirror_follows_a_log_start_inside_a_batch() {
 }
 
 #[test]
+fn few_mixed_histories() {
+    use Occurrence::{AcceptedJob, CopiedCommit, MovedTieredLog, RegisteredSchema, RemoteRead};
+    let totals = run(2..4, Setup::mixed());
+    totals.assert_occurred(&[
+        AcceptedJob,
+        CopiedCommit,
+        MovedTieredLog,
+        RegisteredSchema,
+        RemoteRead,
+    ]);
+    assert!(totals.transactions.commits > 0, "vacuous: {}", totals.transactions);
+}
+
+/// The test of `make sim-cluster`, which passes its variables on.
+#[test]
 #[ignore = "slow: tries many cases"]
 fn histories() {
-    run(ROUND..ROUND + ALL_CHANGES, Setup::default());
+    run(ROUND..ROUND + ALL_CHANGES, Setup::from_environment());
 }
 
 #[test]
@@ -198,29 +255,16 @@ fn histories_with_moves_with_transactions_with_queues() {
     run(2..3, Setup::default().with_moves().with_transactions().with_queue());
 }
 
-/// `QUEUES=1` adds a queue. `MOVES=1` and `TRANSACTIONS=1` give every history what only some have otherwise.
 #[test]
 #[ignore = "slow: tries many cases"]
 fn histories_with_tiering() {
-    let [has_moves, has_transactions, has_queue] = ["MOVES", "TRANSACTIONS", "QUEUES"].map(is_set);
-    let setup = Setup { has_moves, has_transactions, has_queue, ..Setup::default() };
-    run(ROUND..2 * ROUND, setup.with_tiering());
+    run(ROUND..2 * ROUND, Setup::default().with_tiering());
 }
 
-/// `QUEUES=1` adds a queue on the mirror, and `TIERING=1` tiers it.
 #[test]
 #[ignore = "slow: tries many cases"]
 fn histories_with_mirrors() {
-    assert!(
-        !is_set("MOVES") && !is_set("TRANSACTIONS"),
-        "MIRRORS=1 combines only with QUEUES=1 and TIERING=1; it has transactions of its own"
-    );
-    let [has_queue, has_tiering] = ["QUEUES", "TIERING"].map(is_set);
-    run(ROUND..2 * ROUND, Setup { has_queue, has_tiering, ..Setup::default() }.with_mirror());
-}
-
-fn is_set(variable: &str) -> bool {
-    std::env::var_os(variable).is_some_and(|it| !it.is_empty())
+    run(ROUND..2 * ROUND, Setup::default().with_mirror());
 }
 
 #[test]
@@ -240,16 +284,9 @@ fn one_damaged_disk_loses_nothing() {
 fn same_seed_gives_the_same_history() {
     let history = |seed, setup| scenario::run(seed, History::recording(), setup).1.history.text();
     let plain = Setup::default();
-    let others = [
-        plain.with_moves(),
-        plain.with_transactions(),
-        plain.with_queue(),
-        plain.with_tiering(),
-        plain.with_mirror(),
-    ];
-    let others = others.into_iter().flat_map(|setup| [(1, setup), (2, setup)]);
+    let others = [(1, plain.with_tiering()), (1, plain.with_queue()), (2, Setup::mixed())];
     // Seed 8 has no quorum.
-    for (seed, setup) in [0, 1, 2, 8].map(|seed| (seed, plain)).into_iter().chain(others) {
+    for (seed, setup) in [0, 1, 8].map(|seed| (seed, plain)).into_iter().chain(others) {
         let (one, other) = (history(seed, setup), history(seed, setup));
         assert!(one.lines().count() > 100, "too few events to compare: {one}");
         assert!(one == other, "seed {seed} has two histories");

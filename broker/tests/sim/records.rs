@@ -10,6 +10,7 @@ use thalweg_protocol::batch::{BatchHeader, BatchReader, RecordRef};
 use thalweg_protocol::{LeaderEpoch, ProducerId, ProducerPair, TimestampMs, TransactionNumber};
 
 use crate::machine::EPOCH_MS;
+use crate::schemas::Version;
 use crate::transactions::Copied;
 
 /// Set in the number of a record that is not plain. The rest of such a number is the record's offset.
@@ -42,7 +43,7 @@ pub enum Content {
     Marker(Marker),
 }
 
-/// Only histories with transactions, a queue or a mirror have other records than plain ones.
+/// Only histories with transactions, a queue, a mirror or a registry have other records than plain ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Plain,
@@ -70,6 +71,8 @@ pub enum Kind {
         offset: i64,
         copy: Option<usize>,
     },
+    /// A record of the registry, with the version that it stores or removes.
+    Schema(Option<Version>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -220,6 +223,8 @@ fn kind_of(header: &BatchHeader, record: &RecordRef<'_>) -> Kind {
     } else if let Some(offset) = number_in(record, "__dlq.errors.offset") {
         let partition = number_in(record, "__dlq.errors.partition").unwrap();
         Kind::Letter { partition, offset, written_ms: record.timestamp.get() }
+    } else if let Some(key) = record.key.filter(|key| key.starts_with(br#"{"keytype":"#)) {
+        Kind::Schema(Version::of_record(key, record.value))
     } else {
         let [key, value] = [record.key, record.value].map(|it| it.map(Bytes::copy_from_slice));
         match coordinator::Record::decode(key.unwrap(), value).unwrap() {

@@ -17,6 +17,7 @@ use crate::messages::{Address, Node};
 use crate::network::Conditions;
 use crate::producer::Producer;
 use crate::queues::QueuePlan;
+use crate::schemas::Registrar;
 use crate::setup::Setup;
 use crate::themes::Theme;
 use crate::topic::TopicPlan;
@@ -64,21 +65,7 @@ impl World {
 
     fn run(&mut self, setup: Setup) -> CheckResult {
         self.form_cluster()?;
-        let adapt = |plan: TopicPlan| if setup.has_tiering { plan.for_tiering() } else { plan };
-        let mut roles = if setup.has_transactions {
-            let plan = adapt(TopicPlan::for_transactions(self.theme, &mut self.planner));
-            self.create_transaction_topics(plan)?;
-            self.transaction_roles()
-        } else if setup.has_mirror {
-            // The source's records are few, and so are ours.
-            let plan = adapt(TopicPlan::for_queue(self.theme, false, &mut self.planner));
-            self.begin_mirror(plan)?
-        } else {
-            let plan_of = if setup.has_queue { TopicPlan::for_queue } else { TopicPlan::new };
-            let plan = adapt(plan_of(self.theme, self.may_lose, &mut self.planner));
-            self.create_topic(plan.request(TOPIC), plan)?;
-            self.roles()
-        };
+        let mut roles = self.create_topics(setup)?;
         // The first faults should meet a store with objects, and workers a backlog in it.
         let wait_ms = if setup.has_tiering { self.planner.u64(..3_000) } else { 0 };
         let later = self.now + Duration::from_millis(wait_ms);
@@ -113,6 +100,27 @@ impl World {
             self.step()?;
         }
         self.recover()
+    }
+
+    /// Creates the topics that a queue or tiering is then added to, and returns their clients.
+    fn create_topics(&mut self, setup: Setup) -> Result<Vec<Role>, String> {
+        let adapt = |plan: TopicPlan| if setup.has_tiering { plan.for_tiering() } else { plan };
+        if setup.is_mixed {
+            self.begin_mixed()
+        } else if setup.has_transactions {
+            let plan = adapt(TopicPlan::for_transactions(self.theme, &mut self.planner));
+            self.create_transaction_topics(TOPIC, plan)?;
+            Ok(self.transaction_roles())
+        } else if setup.has_mirror {
+            // The source's records are few, and so are ours.
+            let plan = adapt(TopicPlan::for_queue(self.theme, false, &mut self.planner));
+            self.begin_mirror(plan)
+        } else {
+            let plan_of = if setup.has_queue { TopicPlan::for_queue } else { TopicPlan::new };
+            let plan = adapt(plan_of(self.theme, self.may_lose, &mut self.planner));
+            self.create_topic(plan.request(TOPIC), plan)?;
+            Ok(self.roles())
+        }
     }
 
     /// Runs until every planned fault has happened.
@@ -159,6 +167,7 @@ impl World {
                 Role::Producer(producer) => producer.until = end,
                 Role::Copier(copier) => copier.calm_from = self.now,
                 Role::Worker(worker) => worker.calm_down(self.now),
+                Role::Registrar(registrar) => registrar.until = self.now,
                 _ => {}
             }
         }
@@ -197,6 +206,9 @@ impl World {
                 read_to(reader.at, u64::try_from(reader.offset.get()).unwrap())
             }
             Role::Copier(copier) => copier.is_done(read_to),
+            Role::Registrar(Registrar { at, listed_end, .. }) => {
+                listed_end.is_some_and(|end| read_to(*at, u64::try_from(end.get()).unwrap()))
+            }
             Role::Worker(_) | Role::Tasks(_) | Role::Scripted(_) => true,
         };
         image.live_brokers().count() == self.members().count()
@@ -268,7 +280,7 @@ impl World {
         let image = controller.core.image();
         let id = image.topic_named(TOPIC).ok_or("the topic was not created")?.id;
         let partitions = (0..plan.partitions).map(PartitionIndex::new);
-        self.partitions = partitions.map(|it| TopicPartition::new(id, it)).collect();
+        self.partitions.extend(partitions.map(|it| TopicPartition::new(id, it)));
         self.topic = Some(plan);
         self.check_node(Node::Broker(0))
     }

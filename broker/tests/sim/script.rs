@@ -9,13 +9,14 @@ use thalweg_broker::cluster::{
 };
 use thalweg_broker::partition::Partition;
 use thalweg_harness::assert_caught;
-use thalweg_protocol::{PartitionIndex, TopicPartition};
+use thalweg_protocol::{PartitionIndex, ProducerId, TopicPartition};
 use thalweg_storage::fs::sim::{Crash, Survivors};
 
 use crate::client::Role;
 use crate::consumer::Consumer;
 use crate::defects::Planted;
 use crate::history::History;
+use crate::invariants::CheckResult;
 use crate::machine::{DiskSpeed, broker_of, index_of};
 use crate::messages::{Envelope, Message, Node};
 use crate::moves::{change_setting, order};
@@ -33,6 +34,9 @@ pub const C: usize = 2;
 
 /// The machines with replicas. The controller and a majority of the voters run on other machines.
 pub const REPLICAS: [usize; 3] = [A, B, C];
+
+/// The id of the script's producer.
+pub const PRODUCER: ProducerId = ProducerId::new(0);
 
 /// Long enough for any answer and for two repetitions of a marker, and shorter than a replica may
 /// lag.
@@ -81,30 +85,7 @@ impl Script {
     /// Five brokers, a `synced` partition on [`REPLICAS`] with `min.insync.replicas` 2, a consumer,
     /// and a producer that writes only on request.
     pub fn new(setup: Setup) -> Self {
-        let mut world = Self::cluster(setup, 5);
-        let plan = TopicPlan::new(Theme::Repairs, false, &mut world.planner);
-        let workload = Workload { has_keys: false, ..plan.workload };
-        let plan = TopicPlan {
-            partitions: 1,
-            segment_bytes: 20_000,
-            is_compacted: false,
-            workload,
-            ..plan
-        };
-        let replicas = vec![(PartitionIndex::new(0), REPLICAS.map(broker_of).to_vec())];
-        let topic = NewTopic {
-            partitions: None,
-            replication_factor: None,
-            replicas,
-            ..plan.request(TOPIC)
-        };
-        world.create_topic(topic, plan).unwrap();
-        let at = world.partitions[0];
-        let mut producer = Producer::new(at, 0, workload);
-        producer.until = Duration::ZERO;
-        world
-            .start_clients(vec![Role::Producer(producer), Role::Consumer(Consumer::new(at, None))]);
-        let mut script = Self { world, at };
+        let mut script = Self::with_topic(setup, (20_000, false), World::create_topic);
         if setup.has_moves {
             // Only the script begins moves.
             script.request(&change_setting("balance", Some("off".to_owned())));
@@ -112,6 +93,32 @@ impl Script {
         script.run_for(WHILE);
         script.await_isr(&REPLICAS);
         script
+    }
+
+    /// Like [`Self::new`], with a topic that `create` creates. No time passes afterwards.
+    pub fn with_topic(
+        setup: Setup,
+        (segment_bytes, is_compacted): (u32, bool),
+        create: impl FnOnce(&mut World, NewTopic, TopicPlan) -> CheckResult,
+    ) -> Self {
+        let mut world = Self::cluster(setup, 5);
+        let plan = TopicPlan::new(Theme::Repairs, false, &mut world.planner);
+        let workload = Workload { has_keys: is_compacted, ..plan.workload };
+        let plan = TopicPlan { partitions: 1, segment_bytes, is_compacted, workload, ..plan };
+        let replicas = vec![(PartitionIndex::new(0), REPLICAS.map(broker_of).to_vec())];
+        let topic = NewTopic {
+            partitions: None,
+            replication_factor: None,
+            replicas,
+            ..plan.request(TOPIC)
+        };
+        create(&mut world, topic, plan).unwrap();
+        let at = world.partitions[0];
+        let mut producer = Producer::new(at, PRODUCER.get(), workload);
+        producer.until = Duration::ZERO;
+        world
+            .start_clients(vec![Role::Producer(producer), Role::Consumer(Consumer::new(at, None))]);
+        Self { world, at }
     }
 
     /// Checks that each defect breaks its guarantee in the schedule or in the recovery after it.

@@ -21,6 +21,8 @@ pub struct Setup {
     pub has_tiering: bool,
     /// Whether the topic begins as a mirror of a simulated source.
     pub has_mirror: bool,
+    /// Whether all these features and a schema registry run together, on the topics of `mixed`.
+    pub is_mixed: bool,
     pub driver_defect: Option<DriverDefect>,
 }
 
@@ -33,6 +35,39 @@ impl Setup {
             has_journal: Some(true),
             ..Self::default()
         }
+    }
+
+    pub fn mixed() -> Self {
+        let setup = Self { is_mixed: true, ..Self::default() };
+        setup.with_moves().with_transactions().with_queue().with_tiering().with_mirror()
+    }
+
+    /// Each feature with the environment variable that switches it on.
+    fn flags(&mut self) -> [(&'static str, &mut bool); 5] {
+        [
+            ("MOVES", &mut self.has_moves),
+            ("TRANSACTIONS", &mut self.has_transactions),
+            ("QUEUES", &mut self.has_queue),
+            ("TIERING", &mut self.has_tiering),
+            ("MIRRORS", &mut self.has_mirror),
+        ]
+    }
+
+    /// The features that the environment asks for.
+    pub fn from_environment() -> Self {
+        let is_set = |variable| std::env::var_os(variable).is_some_and(|it| !it.is_empty());
+        if is_set("MIXED") {
+            return Self::mixed();
+        }
+        let mut setup = Self::default();
+        for (variable, flag) in setup.flags() {
+            *flag = is_set(variable);
+        }
+        assert!(
+            !setup.has_mirror || !setup.has_moves && !setup.has_transactions,
+            "MIRRORS=1 combines only with QUEUES=1 and TIERING=1; use MIXED=1 for all features"
+        );
+        setup
     }
 
     pub fn with_moves(self) -> Self {
@@ -56,7 +91,7 @@ impl Setup {
     }
 
     /// In a search with tiered topics and no mirror, each third history has transactions, and each fifth has moves.
-    pub fn mixed(self, seed: u64) -> Self {
+    pub fn of_seed(self, seed: u64) -> Self {
         let mixes = self.has_tiering && !self.has_mirror;
         Self {
             has_transactions: self.has_transactions || mixes && seed % 3 == 1,
@@ -73,20 +108,20 @@ impl Setup {
 
     pub fn theme_of(self, seed: u64) -> Theme {
         let theme = Theme::of_seed(seed);
-        let has_transactions = self.has_transactions || self.has_mirror;
-        self.theme.unwrap_or(if has_transactions { theme.for_transactions() } else { theme })
+        let is_limited = (self.has_transactions || self.has_mirror) && !self.is_mixed;
+        self.theme.unwrap_or(if is_limited { theme.for_transactions() } else { theme })
     }
 
     /// The command that repeats a random history.
-    pub fn command(self, seed: u64) -> String {
-        let theme = self.theme.map(|theme| format!(" THEME={theme:?}")).unwrap_or_default();
-        let moves = if self.has_moves { " MOVES=1" } else { "" };
-        let transactions = if self.has_transactions { " TRANSACTIONS=1" } else { "" };
-        let queues = if self.has_queue { " QUEUES=1" } else { "" };
-        let tiering = if self.has_tiering { " TIERING=1" } else { "" };
-        let mirrors = if self.has_mirror { " MIRRORS=1" } else { "" };
-        format!(
-            "make sim-cluster SEED={seed}{theme}{moves}{transactions}{queues}{tiering}{mirrors}"
-        )
+    pub fn command(mut self, seed: u64) -> String {
+        let mut words = vec![format!("make sim-cluster SEED={seed}")];
+        words.extend(self.theme.map(|theme| format!("THEME={theme:?}")));
+        if self.is_mixed {
+            words.push("MIXED=1".to_owned());
+        } else {
+            let set = self.flags().into_iter().filter(|(_, flag)| **flag);
+            words.extend(set.map(|(variable, _)| format!("{variable}=1")));
+        }
+        words.join(" ")
     }
 }

@@ -141,7 +141,7 @@ impl Theme {
             Self::Load => Self::Elections,
             // The topic may lose committed records, and a loss may tear a transaction.
             Self::Alterations => Self::Absence,
-            // The simulated coordinator would write to a blocked disk.
+            // Only mixed histories have transactions on a blocked disk.
             Self::BlockedDisks => Self::Controllers,
             other => other,
         }

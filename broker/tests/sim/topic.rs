@@ -13,6 +13,10 @@ pub fn is_synced(topic: &Topic) -> bool {
     topic.configs.get("durability").is_none_or(|it| it == "synced")
 }
 
+pub fn is_compacted(topic: &Topic) -> bool {
+    topic.configs.get("cleanup.policy").is_some_and(|it| it == "compact")
+}
+
 #[derive(Clone, Debug)]
 pub struct TopicPlan {
     pub partitions: i32,
@@ -97,6 +101,11 @@ impl TopicPlan {
         };
         let segment_bytes = 1_024 + self.segment_bytes % 2_048;
         Self { is_compacted: false, segment_bytes, workload, ..self }
+    }
+
+    /// The same topic with compaction.
+    pub fn compacted(self) -> Self {
+        Self { is_compacted: true, workload: Workload { has_keys: true, ..self.workload }, ..self }
     }
 
     pub fn request(&self, name: &str) -> NewTopic {

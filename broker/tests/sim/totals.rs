@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use thalweg_broker::cluster::MoveReason;
+use thalweg_broker::cluster::{MoveReason, Topic};
 
 use crate::crashes::Damage;
 use crate::faults::Fault;
@@ -12,6 +12,7 @@ use crate::moves::Operation;
 use crate::quorum::Figures;
 use crate::setup::Setup;
 use crate::tiering::TierOperation;
+use crate::topic::is_compacted;
 use crate::transactions::TransactionTotals;
 
 /// A change of the topic by an operator.
@@ -133,6 +134,23 @@ pub enum Occurrence {
     AbortOfPromotion,
     SealOfPromotion,
     TransactionAfterPromotion,
+    RegisteredSchema,
+    /// A version was deleted permanently.
+    RemovedSchema,
+    /// A new leader has replayed a log of `_schemas` from which compaction had removed records.
+    LoadOfCompactedSchemas,
+    /// The mirror of a mixed history, which a queue reads, is tiered.
+    TieredMirror,
+    CompactedMirror,
+    /// The output of the transactions of a mixed history is tiered.
+    TieredOutput,
+    CompactedOutput,
+    /// A partition has moved to other brokers while it was a mirror.
+    MovedMirror,
+    MovedTieredLog,
+    MovedCompactedLog,
+    MovedShard,
+    MovedRegistry,
 }
 
 impl Occurrence {
@@ -198,6 +216,24 @@ impl Occurrence {
         Self::Standby,
         Self::AbortOfPromotion,
     ];
+
+    /// The events in which features meet, which a round of mixed histories must have.
+    const OF_MIXED: [Self; 14] = [
+        Self::RegisteredSchema,
+        Self::RemovedSchema,
+        Self::LoadOfCompactedSchemas,
+        Self::TieredMirror,
+        Self::TieredOutput,
+        Self::CompactedOutput,
+        Self::Compaction,
+        Self::AbortedJob,
+        Self::RemoteReadOfQueue,
+        Self::MovedMirror,
+        Self::MovedTieredLog,
+        Self::MovedCompactedLog,
+        Self::MovedShard,
+        Self::MovedRegistry,
+    ];
 }
 
 #[derive(Clone, Debug, Default)]
@@ -257,8 +293,13 @@ impl Totals {
         *self.tier_operations.entry(operation).or_default() += 1;
     }
 
-    pub fn count_move(&mut self, reason: MoveReason) {
+    pub fn count_move(&mut self, topic: &Topic, reason: MoveReason) {
         *self.moves.entry(reason).or_default() += 1;
+        self.note(Occurrence::MovedMirror, topic.is_mirror().into());
+        self.note(Occurrence::MovedTieredLog, topic.is_tiered().into());
+        self.note(Occurrence::MovedCompactedLog, is_compacted(topic).into());
+        self.note(Occurrence::MovedShard, topic.internal.into());
+        self.note(Occurrence::MovedRegistry, topic.is_registry().into());
     }
 
     pub fn missing_faults(&self, expected: &[Fault]) -> Vec<Fault> {
@@ -362,6 +403,36 @@ impl Totals {
             (true, false) => &[FullMirror, RequestedLogStart],
             (true, true) => &[FullMirror, RequestedLogStart, RemoteReadOfQueue],
         });
+    }
+
+    /// Fails unless the features have met in a round of mixed histories. A long run must also have each fault, each operation,
+    /// and the events of each feature.
+    pub fn assert_mixed(&self, is_long: bool) {
+        use Occurrence::{
+            AcceptedJob, CompactedMirror, ComparedKeys, FailedRemoteRead, FailedStoreRequest,
+            FullMirror, RefusedSave, RemovedBroker, RepairInPlace, RequestedLogStart,
+            TransactionAfterPromotion,
+        };
+        self.assert_occurred(&Occurrence::OF_MIXED);
+        self.assert_occurred(&[AcceptedJob, FailedStoreRequest, TransactionAfterPromotion]);
+        if !is_long {
+            return;
+        }
+        self.assert_all_faults();
+        self.transactions.assert_not_vacuous();
+        self.assert_occurred(&Occurrence::OF_QUEUES);
+        self.assert_occurred(&Occurrence::OF_TIERING);
+        self.assert_occurred(&Occurrence::OF_MIRRORS);
+        self.assert_occurred(&Occurrence::RARE_OF_MIRRORS);
+        self.assert_occurred(&[CompactedMirror, ComparedKeys, FullMirror, RequestedLogStart]);
+        self.assert_occurred(&[FailedRemoteRead, RefusedSave, RemovedBroker, RepairInPlace]);
+        self.assert_moves();
+        assert_counted(&self.operations, &Operation::ALL.map(|(operation, _)| operation));
+        // The other operations need a tiered topic that may lose committed records.
+        let unsuitable = [TierOperation::Strand, TierOperation::UncleanElection];
+        let operations = TierOperation::ALL.into_iter().map(|(operation, _)| operation);
+        let operations: Vec<_> = operations.filter(|it| !unsuitable.contains(it)).collect();
+        assert_counted(&self.tier_operations, &operations);
     }
 
     /// Fails unless operators and the balancer have moved replicas.

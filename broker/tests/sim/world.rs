@@ -409,6 +409,7 @@ impl World {
                 }
                 outbox = client.run(now, brokers, &mut self.rng);
                 self.note_polls(index);
+                self.check_registrar(index)?;
             }
             Node::Broker(index) => {
                 let ports = self.ports(node);
@@ -509,7 +510,7 @@ impl World {
         let machine = &mut self.machines[index];
         for change in machine.process.iter_mut().flat_map(Process::take_changes) {
             change.check()?;
-            change.completed().for_each(|reason| self.totals.count_move(reason));
+            change.completed().for_each(|(topic, reason)| self.totals.count_move(topic, reason));
         }
         self.totals.note(Occurrence::LateDeletion, self.invariants.check_folders(machine)?);
         Ok(())

@@ -138,6 +138,14 @@ impl Mirroring {
                 Stage::Raising(before) => self.delete(&partition, *before, true),
                 Stage::Deleted(start) => {
                     let deleted = partition.deleted_in_sync(*start).now_or_never().transpose();
+                    let deleted = match deleted {
+                        Err(PartitionError::NotEnoughReplicas { .. })
+                            if context.driver_defect == Some(DriverDefect::DeleteWithTooFew) =>
+                        {
+                            Ok(Some(()))
+                        }
+                        deleted => deleted,
+                    };
                     context
                         .totals
                         .note(Occurrence::CopiedDeletion, matches!(deleted, Ok(Some(()))).into());

@@ -17,6 +17,7 @@
 //! | `queue` | `coordinator/queues/`, `api/queues/`, and the append of dead letters | `Queue`, `LedLogs`, `Letters` |
 //! | `tiering`, `remote_reads` | `tiering/driver/`, `remote_reads/` and the cache; only in histories with tiered topics | `Uploads`, `LogStarts`, `CatalogWriter`, `sweep`, `Objects` |
 //! | `mirroring` | `api/mirrors/`, and the handler of deletions; only in histories with a mirror | `Partition` |
+//! | `registry` | `coordinator/registry/` and `api/registry/`; only in mixed histories | `Registry`, `handle`, `Partition::append_at` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
 //!
@@ -48,6 +49,7 @@ mod outbound;
 mod peers;
 mod process;
 mod queue;
+mod registry;
 mod remote_reads;
 mod replicas;
 mod serving;

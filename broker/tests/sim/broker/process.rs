@@ -344,6 +344,9 @@ impl Process {
             (Message::ClientRequest(number, ClientRequest::Mirror { at, request }), Some(it)) => {
                 it.mirroring.receive((from, number), (at, request), now);
             }
+            (Message::ClientRequest(number, ClientRequest::Registry(call)), Some(replicas)) => {
+                replicas.registry.receive((from, number), call, now);
+            }
             (Message::ClientResponse(number, response), Some(it)) if it.queue.awaits(number) => {
                 it.queue.answered(number, response);
             }
@@ -524,6 +527,7 @@ impl Process {
         if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
             replicas.coordinator.run(&broker, context);
             replicas.queue.run(&broker, context);
+            replicas.registry.run(&broker, context);
             let raises = replicas.mirroring.run(&broker, &replicas.serving.sessions, context);
             // The flusher must see the records that the coordinator has appended.
             replicas.sync(now, context.speed, context.rng);

@@ -23,6 +23,7 @@ use super::coordinator::Coordinator;
 use super::fetchers::Fetchers;
 use super::mirroring::Mirroring;
 use super::queue::QueueDriver;
+use super::registry::RegistryDriver;
 use super::serving::Serving;
 use crate::machine::DiskSpeed;
 
@@ -89,6 +90,7 @@ pub struct Replicas {
     pub coordinator: Coordinator,
     pub queue: QueueDriver,
     pub mirroring: Mirroring,
+    pub registry: RegistryDriver,
     /// The number of attempts to repair each damaged log.
     pub repair_attempts: BTreeMap<TopicPartition, u32>,
     assignment: Assignment,
@@ -144,6 +146,7 @@ impl Replicas {
             coordinator: Coordinator::new(incarnation),
             queue: QueueDriver::default(),
             mirroring: Mirroring::default(),
+            registry: RegistryDriver::default(),
             table,
             proposals,
             repair_attempts: BTreeMap::new(),

@@ -136,7 +136,8 @@ impl Serving {
             ClientRequest::Transaction(_)
             | ClientRequest::Receive(_)
             | ClientRequest::AppendLetters { .. }
-            | ClientRequest::Mirror { .. } => {
+            | ClientRequest::Mirror { .. }
+            | ClientRequest::Registry(_) => {
                 unreachable!("other parts serve these calls")
             }
         };

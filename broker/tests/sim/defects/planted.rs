@@ -51,4 +51,6 @@ pub enum DriverDefect {
     ConfirmWhileDeposed,
     /// The deletion of a copier means the high watermark, instead of a named offset.
     DeleteUnnamed,
+    /// The deletion of a copier is acknowledged although too few replicas are in sync.
+    DeleteWithTooFew,
 }

@@ -16,7 +16,7 @@ use crate::records::COPIED_GROUP;
 use crate::totals::Occurrence;
 use crate::transactions::{Body, Copied, Layout, Names, Session, Step};
 
-const NAMES: Names = Names { id: "payments", group: "payments" };
+pub const NAMES: Names = Names { id: "payments", group: "payments" };
 
 /// Longer than any history, unless a clock jumps.
 const TIMEOUT_MS: i32 = 600_000;
@@ -39,7 +39,7 @@ pub fn transactional_producer(link: Rc<Link>) -> Tasks {
 
 /// Uses the old protocol, in which the coordinator meets the mirror before the leader does.
 async fn transact(link: &Link, key: u32) -> Result<(), ErrorCode> {
-    let (at, shard) = (link.layout.mirrors[0], link.layout.shard);
+    let (at, shard) = (link.layout.mirrors[0], link.layout.coordinator);
     let layout = Layout { input: at, outputs: [at; 2], shards: [shard; 2] };
     let mut session = Session::new(NAMES, layout, false, TIMEOUT_MS);
     perform(link, &mut session, Step::Init).await?;
@@ -53,7 +53,7 @@ async fn transact(link: &Link, key: u32) -> Result<(), ErrorCode> {
 
 /// Repeats the step until it succeeds, or fails for another reason than the mirror.
 async fn perform(link: &Link, session: &mut Session, step: Step) -> Result<(), ErrorCode> {
-    let target = if let Step::Write(at, _) = step { at } else { link.layout.shard };
+    let target = if let Step::Write(at, _) = step { at } else { link.layout.coordinator };
     loop {
         let reply = link.ask(target, session.request(&step, link.next_ticket())).await;
         match reply.and_then(|reply| session.follow(&step, reply)) {

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_broker::cluster::{ControllerRequest, LEASE_MAX, NewTopic, OFFSETS_TOPIC};
+use thalweg_broker::coordinator::shard_of;
 use thalweg_broker::partition::Partition;
 use thalweg_protocol::mirror::{
     EPOCHS_SKIPPED, MIRROR_END_EPOCH, MIRROR_FIRST_EPOCH, MIRROR_SOURCE,
 };
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicPartition};
 
-use super::application::{moved_consumer, transactional_producer};
+use super::application::{NAMES, moved_consumer, transactional_producer};
 use super::checks::{MirrorChecks, Sides, check_replica};
 use super::copier::{copier, promoter};
 use super::group::GroupChecks;
@@ -27,7 +28,7 @@ use crate::invariants::{CheckResult, Invariants, ensure};
 use crate::machine::index_of;
 use crate::messages::Node;
 use crate::producer::Producer;
-use crate::records::Kind;
+use crate::records::{COPIED_GROUP, Kind};
 use crate::scenario::TOPIC;
 use crate::topic::TopicPlan;
 use crate::totals::{Occurrence, Totals};
@@ -75,7 +76,8 @@ pub struct Migration {
 }
 
 impl World {
-    /// Creates the mirror, and a shard on the brokers of its first partition unless `keepers` names others.
+    /// Creates the mirror. Unless there are shards, also creates a shard on the brokers of the mirror's first partition, or on
+    /// the `keepers`.
     pub fn create_mirror(
         &mut self,
         (mut topic, topic_plan): (NewTopic, TopicPlan),
@@ -87,33 +89,34 @@ impl World {
         let settings = [(MIRROR_SOURCE, "kafka".to_owned()), (MIRROR_FIRST_EPOCH, first_epoch)];
         topic.configs.extend(settings.map(|(name, value)| (name.to_owned(), value)));
         self.create_topic(topic, topic_plan.clone())?;
-        let mirrors = self.partitions.clone();
+        let mirrors: Vec<_> =
+            self.invariants.image().topic_named(TOPIC).unwrap().partition_ids().collect();
         for at in &mirrors {
             self.invariants.allow_gaps(*at);
         }
-        let first = self.invariants.image().partition(mirrors[0]).unwrap();
-        let mut neighbours: Vec<_> = first.brokers().collect();
-        neighbours.rotate_left(1);
         let is_compacted = topic_plan.is_compacted;
-        let shards = TopicPlan { segment_bytes: 8_000, is_compacted: true, ..topic_plan };
-        let topics = vec![NewTopic {
-            internal: true,
-            partitions: None,
-            replication_factor: None,
-            replicas: vec![(PartitionIndex::new(0), keepers.unwrap_or(neighbours))],
-            ..shards.request(OFFSETS_TOPIC)
-        }];
-        self.request(&ControllerRequest::CreateTopics { topics, validate_only: false })?;
-        let shards =
-            self.invariants.image().topic_named(OFFSETS_TOPIC).ok_or("there is no shard")?;
-        let shard = TopicPartition::new(shards.id, PartitionIndex::new(0));
-        self.partitions.push(shard);
+        if self.invariants.image().topic_named(OFFSETS_TOPIC).is_none() {
+            let first = self.invariants.image().partition(mirrors[0]).unwrap();
+            let mut neighbours: Vec<_> = first.brokers().collect();
+            neighbours.rotate_left(1);
+            let shards = TopicPlan { segment_bytes: 8_000, is_compacted: true, ..topic_plan };
+            self.add_topic(NewTopic {
+                internal: true,
+                partitions: None,
+                replication_factor: None,
+                replicas: vec![(PartitionIndex::new(0), keepers.unwrap_or(neighbours))],
+                ..shards.request(OFFSETS_TOPIC)
+            })?;
+        }
+        let shards = self.invariants.image().topic_named(OFFSETS_TOPIC).unwrap();
+        let [shard, coordinator] = [COPIED_GROUP, NAMES.id]
+            .map(|name| TopicPartition::new(shards.id, shard_of(name, shards.partitions.len())));
         self.migration = Some(Migration {
             plan,
             shared: Rc::new(RefCell::new(Shared::new(Source::new(mirrors.len(), is_compacted)))),
             mirrors: mirrors.iter().map(|_| MirrorChecks::default()).collect(),
             groups: mirrors.iter().map(|_| GroupChecks::default()).collect(),
-            layout: Layout { mirrors, shard },
+            layout: Layout { mirrors, shard, coordinator },
             shard_end: 0,
             copiers: Vec::new(),
             stage: Stage::Following(Duration::MAX),
@@ -301,7 +304,14 @@ impl World {
 
     /// Whether the checks of a mirror need all records of the partition, so that an operator must delete none.
     pub fn is_kept_for_mirror(&self, at: TopicPartition) -> bool {
-        self.migration.as_ref().is_some_and(|migration| migration.layout.shard == at)
+        self.migration.as_ref().is_some_and(|Migration { layout, mirrors, .. }| {
+            layout.shard == at || self.is_mirrored(at) && mirrors[0].start_max.is_none()
+        })
+    }
+
+    /// Whether the partition has begun as a mirror.
+    pub fn is_mirrored(&self, at: TopicPartition) -> bool {
+        self.migration.as_ref().is_some_and(|migration| migration.layout.mirrors.contains(&at))
     }
 
     /// The partitions that get records all the time. The shard of a mirror is idle after the promotion.

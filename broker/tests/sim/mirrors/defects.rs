@@ -570,6 +570,41 @@ fn leader_is_lost_between_a_deletion_and_the_gap() {
     });
 }
 
+/// A replica that leaves an ISR below its minimum may still be elected, and does not get the deletion.
+#[test]
+fn eligible_replica_is_elected_before_the_gap() {
+    assert_catches(&[(Driver(DriverDefect::DeleteWithTooFew), HANGING)], Delete, |script| {
+        let is_held =
+            |it: &Envelope| matches!(&it.message, Message::ClientRequest(_, it) if is_append(it));
+        script.write(Transactional(FIRST), &[0]);
+        script.copy_once();
+        script.end_transaction(FIRST, Marker::Commit);
+        script.empty_source();
+        script.write(Anonymous, &[1]);
+        let (copier, deletion) = script.stall_at(is_deletion);
+        script.kill(C);
+        script.await_isr(&[A, B]);
+        script.hold_from(B, |_| true);
+        script.starve(B);
+        script.await_isr(&[A]);
+        script.deliver(deletion);
+        script.hold(is_held);
+        script.resume(copier);
+        script.stall(copier);
+        let appends = script.take_held().into_iter().filter(is_held);
+        assert_eq!([A, B].map(|it| script.replica(it).log_start().get()), [1, 0], "vacuous");
+        script.kill(A);
+        script.start(C);
+        script.await_isr(&[B, C]);
+        script.run_for(WHILE / 4);
+        let leader = script.leader_of(script.at).unwrap();
+        script.redirect(appends, leader);
+        script.resume(copier);
+        script.catch_up();
+        script.world.totals.assert_occurred(&[Occurrence::SealInGap]);
+    });
+}
+
 #[test]
 fn source_starts_inside_a_batch() {
     MirrorScript::run(Script::setup(), Delete, |script| {

@@ -9,7 +9,10 @@ use crate::themes::Theme;
 pub struct Layout {
     /// In the order of the source's logs.
     pub mirrors: Vec<TopicPartition>,
+    /// The shard of the copied group.
     pub shard: TopicPartition,
+    /// The shard of our transactional id.
+    pub coordinator: TopicPartition,
 }
 
 /// The operator's plan for the mirror.

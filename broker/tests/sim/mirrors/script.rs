@@ -5,10 +5,9 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::time::Duration;
 
-use thalweg_broker::cluster::NewTopic;
 use thalweg_harness::assert_caught;
+use thalweg_protocol::ProducerId;
 use thalweg_protocol::batch::control::Marker;
-use thalweg_protocol::{PartitionIndex, ProducerId};
 
 use super::application::transactional_producer;
 use super::copier::{copier, promoter};
@@ -16,22 +15,18 @@ use super::link::{Shared, Tasks};
 use super::plan::MigrationPlan;
 use super::source::{FIRST_KEY, SourceLog, Writer};
 use crate::client::Role;
-use crate::consumer::Consumer;
 use crate::defects::Planted;
 use crate::machine::broker_of;
 use crate::messages::{ClientRequest, Envelope, Message, Node};
-use crate::producer::{Producer, Workload};
-use crate::scenario::TOPIC;
-use crate::script::{REPLICAS, Script, WHILE};
+use crate::script::{PRODUCER, Script, WHILE};
 use crate::setup::Setup;
-use crate::themes::Theme;
-use crate::topic::TopicPlan;
+use crate::world::World;
 
 /// The machines with the shard. Neither has a replica of the mirror.
 const KEEPERS: [usize; 2] = [1, 0];
 
 /// The id of our producer.
-pub const OUR_ID: ProducerId = ProducerId::new(0);
+pub const OUR_ID: ProducerId = PRODUCER;
 
 /// Long enough for a promotion without an obstacle.
 const PROMOTION_MAX: Duration = Duration::from_secs(5);
@@ -72,29 +67,15 @@ impl DerefMut for MirrorScript {
 }
 
 impl MirrorScript {
-    /// Runs the schedule on an empty mirror on [`REPLICAS`]. Then promotes the mirror if the schedule has not, and recovers.
+    /// Runs the schedule on an empty mirror with the replicas of [`Script::new`]. Then promotes the mirror if the schedule
+    /// has not, and recovers.
     pub fn run(setup: Setup, policy: Policy, schedule: fn(&mut Self)) {
-        let mut world = Script::cluster(setup.with_mirror(), 5);
-        let plan = TopicPlan::new(Theme::Repairs, false, &mut world.planner);
-        let is_compacted = policy == Policy::Compact;
-        let workload = Workload { has_keys: is_compacted, ..plan.workload };
-        let plan =
-            TopicPlan { partitions: 1, segment_bytes: 1_024, is_compacted, workload, ..plan };
-        let replicas = vec![(PartitionIndex::new(0), REPLICAS.map(broker_of).to_vec())];
-        let topic = NewTopic {
-            partitions: None,
-            replication_factor: None,
-            replicas,
-            ..plan.request(TOPIC)
-        };
         let keepers = Some(KEEPERS.map(broker_of).to_vec());
-        world.create_mirror((topic, plan), MigrationPlan::OF_SCRIPTS, keepers).unwrap();
-        let at = world.partitions[0];
-        let mut producer = Producer::new(at, OUR_ID.get(), workload);
-        producer.until = Duration::ZERO;
-        world
-            .start_clients(vec![Role::Producer(producer), Role::Consumer(Consumer::new(at, None))]);
-        let mut script = Self(Script { world, at });
+        let create = |world: &mut World, topic, plan| {
+            world.create_mirror((topic, plan), MigrationPlan::OF_SCRIPTS, keepers)
+        };
+        let layout = (1_024, policy == Policy::Compact);
+        let mut script = Self(Script::with_topic(setup.with_mirror(), layout, create));
         script.run_for(WHILE);
         schedule(&mut script);
         if script.world.is_mirror() {

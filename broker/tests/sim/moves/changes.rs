@@ -25,12 +25,12 @@ impl Change {
         (after.index() == before.index().next()).then_some(Self { before, after, is_about_moves })
     }
 
-    /// The reasons of the moves that have ended with other replicas than they began with.
-    pub fn completed(&self) -> impl Iterator<Item = MoveReason> {
+    /// The topics and the reasons of the moves that have ended with other replicas than they began with.
+    pub fn completed(&self) -> impl Iterator<Item = (&Topic, MoveReason)> {
         self.before.moves().filter_map(|(topic, entry, moving)| {
             let after = self.after.partition(TopicPartition::new(topic.id, entry.index))?;
             let is_done = after.moving.is_none() && !after.brokers().eq(moving.from.clone());
-            is_done.then_some(moving.reason)
+            is_done.then_some((&**topic, moving.reason))
         })
     }
 

@@ -87,7 +87,9 @@ impl World {
 
     /// Whether the checks of a queue need all records of the partition, so that an operator must delete none.
     pub fn is_kept_for_queue(&self, at: TopicPartition) -> bool {
-        self.queue.as_ref().is_some_and(|queue| !queue.layout.sources.contains(&at))
+        let is_output =
+            self.transactions.as_ref().is_some_and(|it| it.layout.outputs.contains(&at));
+        self.queue.as_ref().is_some_and(|queue| !queue.layout.sources.contains(&at) && !is_output)
     }
 
     /// Sets all wall clocks to the clock that was furthest ahead. Otherwise a back-off from that clock would last an hour.

@@ -14,6 +14,7 @@ use crate::expected_log::ExpectedLog;
 use crate::invariants::Invariants;
 use crate::records::{Kind, Record};
 use crate::scenario::TOPIC;
+use crate::topic::is_compacted;
 use crate::totals::{Occurrence, Totals};
 
 /// Without `has_exact_clocks`, no due time is checked.
@@ -23,8 +24,7 @@ pub fn history_of(
     invariants: &Invariants,
     has_exact_clocks: bool,
 ) -> QueueHistory {
-    let topic = invariants.image().topic_named(TOPIC).unwrap();
-    let is_compacted = topic.configs.get("cleanup.policy").is_some_and(|it| it == "compact");
+    let is_compacted = is_compacted(invariants.image().topic_named(TOPIC).unwrap());
     let mut history = QueueHistory::new(plan.is_ordered, plan.attempts_max);
     for at in &layout.sources {
         // A save knows only the last epoch of its log, so a queue may skip records that a second unclean election restores.

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use futures_util::FutureExt;
-use thalweg_broker::cluster::{AttachOrder, ControllerRequest, TopicChange};
+use thalweg_broker::cluster::{AttachOrder, ControllerRequest, Image, Topic, TopicChange};
 use thalweg_broker::tiering::newest_catalog;
-use thalweg_protocol::{PartitionIndex, TopicPartition};
+use thalweg_protocol::TopicPartition;
 use thalweg_remote::{Objects, Part, SimFaults, SimStore, Store};
 
 use super::bucket::Bucket;
@@ -19,10 +19,11 @@ use crate::client::Role;
 use crate::consumer::Consumer;
 use crate::invariants::{CheckResult, ensure};
 use crate::messages::Node;
+use crate::mixed::OUTPUT;
 use crate::producer::{Producer, Workload};
 use crate::scenario::{RECOVERY_MAX, TOPIC};
 use crate::themes::Theme;
-use crate::topic::TopicPlan;
+use crate::topic::{TopicPlan, is_compacted};
 use crate::totals::Occurrence;
 use crate::world::World;
 
@@ -55,6 +56,12 @@ pub enum Given {
     /// An empty folder, as if the right one were not mounted.
     Wrong,
     Nothing,
+}
+
+/// The topics that are tiered, unless an operator has switched tiering off for a while.
+pub(super) fn tiered_topics(image: &Image) -> impl Iterator<Item = &Topic> {
+    let topics = [TOPIC, OUTPUT].into_iter().filter_map(|name| image.topic_named(name));
+    topics.map(|topic| &**topic).filter(|topic| !is_compacted(topic))
 }
 
 impl World {
@@ -102,15 +109,16 @@ impl World {
         self.history.log(Node::Broker(index), || format!("store: {given:?}"));
     }
 
-    /// Changes settings of the topic. Returns whether that has changed the metadata.
+    /// Changes settings of the tiered topics. Returns whether that has changed the metadata.
     pub(super) fn configure(&mut self, settings: &[Setting]) -> Result<bool, String> {
         let edit = |(name, to): &Setting| ((*name).to_owned(), Some((*to).to_owned()).into());
-        let configs = settings.iter().map(edit).collect();
-        let change = TopicChange { name: TOPIC.to_owned(), configs, ..TopicChange::default() };
-        self.request(&ControllerRequest::AlterTopics {
-            changes: vec![change],
-            validate_only: false,
-        })
+        let change = |topic: &Topic| TopicChange {
+            name: topic.name.to_string(),
+            configs: settings.iter().map(edit).collect(),
+            ..TopicChange::default()
+        };
+        let changes = tiered_topics(self.invariants.image()).map(change).collect();
+        self.request(&ControllerRequest::AlterTopics { changes, validate_only: false })
     }
 
     /// Switches tiering on, and returns the clients that a history with tiered topics has besides `roles`.
@@ -121,8 +129,8 @@ impl World {
         ensure(self.configure(&settings)?, || format!("vacuous: {settings:?} are refused"))?;
         let mut added = Vec::new();
         if !roles.iter().any(|role| matches!(role, Role::Consumer(_))) {
-            let topic = self.invariants.image().topic_named(TOPIC).unwrap();
-            added.extend(topic.partition_ids().map(|at| Role::Consumer(Consumer::new(at, None))));
+            let partitions = tiered_topics(self.invariants.image()).flat_map(Topic::partition_ids);
+            added.extend(partitions.map(|at| Role::Consumer(Consumer::new(at, None))));
         }
         // A recovery may undo a deletion, but cannot bring back the records.
         if self.theme != Theme::Recoveries && self.planner.u8(..4) == 0 {
@@ -133,14 +141,10 @@ impl World {
 
     /// Returns its producer.
     fn create_passing_topic(&mut self, settings: &[Setting]) -> Result<Role, String> {
-        let plan = TopicPlan { partitions: 1, ..self.topic.clone().unwrap() };
+        let plan = TopicPlan { partitions: 1, is_compacted: false, ..self.topic.clone().unwrap() };
         let mut topic = plan.request(PASSING_TOPIC);
         topic.configs.extend(settings.iter().map(|(name, to)| ((*name).into(), (*to).into())));
-        let topics = vec![topic];
-        self.request(&ControllerRequest::CreateTopics { topics, validate_only: false })?;
-        let id = self.invariants.image().topic_named(PASSING_TOPIC).unwrap().id;
-        let at = TopicPartition::new(id, PartitionIndex::new(0));
-        self.partitions.push(at);
+        let at = self.add_topic(topic)?;
         self.course().passing = Some(at);
         let workload = Workload { pause_ms_max: 300, slow_after_records: 100, ..plan.workload };
         Ok(Role::Producer(Producer::new(at, 0, workload)))
@@ -179,8 +183,8 @@ impl World {
         }
         if has_ended {
             self.skip_deleted();
-            let configs = &image.topic_named(TOPIC).unwrap().configs;
-            if configs.get(STOP_UPLOADS).is_some_and(|it| it == "true") {
+            let mut settings = tiered_topics(&image).filter_map(|it| it.configs.get(STOP_UPLOADS));
+            if settings.any(|it| it == "true") {
                 self.configure(&[(STOP_UPLOADS, "false")])?;
             }
         }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_broker::cluster::{ControllerRequest, StartRaise, TopicSelector};
+use thalweg_broker::cluster::{ControllerRequest, StartRaise, Topic, TopicSelector};
 use thalweg_broker::partition::{Partition, PartitionError};
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_remote::{Cause, SimFaults};
 
-use super::course::{Given, PASSING_TOPIC};
+use super::course::{Given, PASSING_TOPIC, tiered_topics};
 use super::plan::{ENABLE, STOP_UPLOADS};
 use crate::client::Role;
 use crate::invariants::CheckResult;
@@ -154,12 +154,11 @@ impl World {
     /// Only after the readers of transactions have passed the store, because their checks need all records.
     pub(super) fn switch_tiering_off(&mut self) -> Result<bool, String> {
         let image = self.invariants.image();
-        let topic = image.topic_named(TOPIC).unwrap();
         let is_read = |at| {
             let ends = self.deletable_end(at).zip(image.tiering().head(at));
             ends.is_none_or(|(read_end, head)| read_end >= head.remote_end)
         };
-        if !topic.partition_ids().all(is_read) {
+        if !tiered_topics(image).flat_map(Topic::partition_ids).all(is_read) {
             return Ok(false);
         }
         self.configure(&[(ENABLE, "false"), ("remote.log.delete.on.disable", "true")])

@@ -21,7 +21,6 @@ use crate::machine::index_of;
 use crate::messages::{Envelope, Node};
 use crate::producer::{Producer, Workload};
 use crate::records::Kind;
-use crate::scenario::TOPIC;
 use crate::topic::TopicPlan;
 use crate::world::{Event, World};
 
@@ -51,24 +50,24 @@ pub struct Transactions {
 }
 
 impl World {
-    /// Creates the output according to the plan, and the input and the shards with the same replicas.
-    pub fn create_transaction_topics(&mut self, plan: TopicPlan) -> CheckResult {
+    /// Creates the output with this name according to the plan, and the input and the shards with the same replicas.
+    pub fn create_transaction_topics(&mut self, name: &str, plan: TopicPlan) -> CheckResult {
         self.history.log(Node::Broker(0), || format!("{:?}, {plan:?}", self.theme));
         let input = TopicPlan { partitions: 1, is_compacted: false, ..plan.clone() };
         let shards = TopicPlan { is_compacted: true, segment_bytes: 8_000, ..plan.clone() };
         let shards = NewTopic { internal: true, ..shards.request(OFFSETS_TOPIC) };
-        let topics = vec![plan.request(TOPIC), input.request(INPUT.topic), shards];
+        let topics = vec![plan.request(name), input.request(INPUT.topic), shards];
         let controller = self.controller_mut().unwrap();
         let request = ControllerRequest::CreateTopics { topics, validate_only: false };
         let response = controller.change(&request)?;
         let image = controller.core.image();
-        let at = |name, index| {
+        let at = |name: &str, index| {
             let topic = image.topic_named(name).unwrap_or_else(|| panic!("{response:?}"));
             TopicPartition::new(topic.id, PartitionIndex::new(index))
         };
         let layout = Layout {
             input: at(INPUT.topic, 0),
-            outputs: [0, 1].map(|index| at(TOPIC, index)),
+            outputs: [0, 1].map(|index| at(name, index)),
             shards: [0, 1].map(|index| at(OFFSETS_TOPIC, index)),
         };
         self.history.log(Node::Broker(0), || format!("{layout:?}"));
@@ -148,7 +147,7 @@ impl World {
     /// The offset below which an operator may delete records, if it is not the high watermark. Only output that was read may
     /// go: the checks need every other record.
     pub fn deletable_end(&self, at: TopicPartition) -> Option<Offset> {
-        self.transactions.as_ref()?;
+        self.transactions.as_ref().filter(|_| !self.is_mirrored(at))?;
         let position = self.clients.iter().find_map(|client| match &client.role {
             Role::CommittedReader(reader) if reader.at == at => Some(reader.offset),
             _ => None,

@@ -16,7 +16,7 @@ use super::session::{Layout, Session, Step};
 use crate::client::Role;
 use crate::machine::broker_of;
 use crate::messages::{ClientRequest, Message, Node, Outgoing};
-use crate::scenario::RECOVERY_MAX;
+use crate::scenario::{RECOVERY_MAX, TOPIC};
 use crate::script::{Script, WHILE};
 use crate::setup::Setup;
 use crate::topic::TopicPlan;
@@ -79,7 +79,7 @@ impl TransactionScript {
             segment_bytes: 1_024,
             ..plan
         };
-        world.create_transaction_topics(plan).unwrap();
+        world.create_transaction_topics(TOPIC, plan).unwrap();
         world.start_clients(vec![Role::Scripted(Vec::new())]);
         let layout = world.transactions.as_ref().unwrap().layout;
         let session = Session::new(NAMES[1], layout, protocol == Protocol::New, 60_000);

@@ -1,0 +1,180 @@
+//! The schema registry on one broker: replays the committed records of `_schemas`, and appends the changes of the product's
+//! state machine.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_broker::base::Monotonic;
+use thalweg_broker::partition::Partition;
+use thalweg_protocol::batch::{BatchBuilder, BatchHeader, BatchReader, Compression};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_protocol::{ErrorCode, LeaderEpoch};
+use thalweg_registry::{Call, Caller, Change, Facts, Need, Registry, Response, Step, handle};
+use thalweg_storage::CheckedBatch;
+
+use super::coordinator::Surroundings;
+use super::process::ProcessContext;
+use super::shard::Requester;
+use crate::messages::{ClientResponse, Message, Outgoing};
+use crate::schemas::RegistryCall;
+use crate::totals::{Occurrence, Totals};
+
+/// The deadline of a call.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// A caller in a cluster without ACLs.
+struct Anybody;
+
+impl Caller for Anybody {
+    fn allows(&self, _: Need<'_>) -> bool {
+        true
+    }
+
+    fn require(&self, _: Need<'_>, _: &str) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+#[derive(Debug)]
+struct Pending {
+    from: Requester,
+    call: RegistryCall,
+    until: Monotonic,
+    /// The change that is in the log, with the epoch in which it was appended.
+    appended: Option<(Change, LeaderEpoch)>,
+}
+
+/// The registry of one leader epoch.
+#[derive(Debug)]
+struct Led {
+    partition: Arc<Partition>,
+    epoch: LeaderEpoch,
+    registry: Registry,
+}
+
+#[derive(Debug, Default)]
+pub struct RegistryDriver {
+    led: Option<Led>,
+    pending: Vec<Pending>,
+}
+
+impl RegistryDriver {
+    pub fn receive(&mut self, from: Requester, call: RegistryCall, now: Monotonic) {
+        self.pending.push(Pending { from, call, until: now.plus(WAIT_MAX), appended: None });
+    }
+
+    /// Advances each call as far as it can.
+    pub fn run(&mut self, broker: &Surroundings, context: &mut ProcessContext<'_>) {
+        self.led.take_if(|led| led.partition.check_leads(led.epoch).is_err());
+        if self.led.is_none() && !self.pending.is_empty() {
+            self.led = Led::new(broker);
+        }
+        let is_loaded = self.led.as_mut().is_some_and(|led| led.catch_up(context.totals));
+        for mut pending in std::mem::take(&mut self.pending) {
+            let response = match &self.led {
+                None => Some(ClientResponse::Failed(ErrorCode::LeaderNotAvailable)),
+                Some(_) if pending.until <= broker.now => {
+                    Some(ClientResponse::Failed(ErrorCode::TimedOut))
+                }
+                Some(_) if !is_loaded => None,
+                Some(led) => match led.advance(&mut pending, broker) {
+                    Ok(done) => done.map(|it| ClientResponse::Registry(it, led.registry.end())),
+                    Err(code) => Some(ClientResponse::Failed(code)),
+                },
+            };
+            let Some(response) = response else {
+                self.pending.push(pending);
+                continue;
+            };
+            let (to, number) = pending.from;
+            context.send(Outgoing::Response(to, Message::ClientResponse(number, response)));
+        }
+    }
+}
+
+impl Led {
+    /// `None` unless this broker leads `_schemas`.
+    fn new(broker: &Surroundings) -> Option<Self> {
+        let at = broker.image().topic_named(SCHEMAS_TOPIC)?.partition_ids().next()?;
+        let partition = broker.table.get(at).ok()?;
+        let epoch = partition.check_leads(broker.image().partition(at)?.leader_epoch).ok()?;
+        Some(Self { partition, epoch, registry: Registry::default() })
+    }
+
+    /// Returns whether the registry has all committed records. A damaged log must be repaired first.
+    fn catch_up(&mut self, totals: &mut Totals) -> bool {
+        let Self { partition, registry, .. } = self;
+        if !partition.knows_high_watermark() {
+            return false;
+        }
+        let (start, end, mut count) = (registry.end(), partition.last_stable_offset(), 0);
+        while registry.end() < end {
+            let read = partition.reader().read(registry.end(), 1 << 20, end, true);
+            let Some(read) = read.ok().filter(|it| it.next() > registry.end()) else {
+                return false;
+            };
+            let next = read.next();
+            for batch in BatchReader::new(read.into_bytes()).map(Result::unwrap) {
+                let records = batch.records().unwrap();
+                let records = records.iter().map(Result::unwrap);
+                for record in records.filter(|record| record.offset >= start) {
+                    let epoch = batch.header.leader_epoch;
+                    registry.replay(record.offset, epoch, record.key, record.value).unwrap();
+                    count += 1;
+                }
+            }
+            registry.pass(next);
+            registry.check_invariants().unwrap();
+        }
+        totals.note(Occurrence::LoadOfCompactedSchemas, (count < end.since(start)).into());
+        true
+    }
+
+    fn advance(
+        &self,
+        pending: &mut Pending,
+        broker: &Surroundings,
+    ) -> Result<Option<Response>, ErrorCode> {
+        let Self { partition, epoch, registry } = self;
+        match &pending.appended {
+            Some((change, of)) if of == epoch => return Ok(change.confirmation(registry)),
+            Some(_) => return Err(ErrorCode::OutcomeUnknown),
+            None => {}
+        }
+        let (method, path, body) = pending.call.to_http();
+        let (call, facts) = (Call::parse(method, &path).unwrap(), self.facts(broker));
+        let change = match handle(registry, &call, body.as_bytes(), &facts, &Anybody) {
+            Step::Respond(response) => return Ok(Some(response)),
+            Step::Replay(_) => return Ok(None),
+            Step::Append(change) => change,
+        };
+        let mut builder = BatchBuilder::new(Compression::None, 4_096);
+        for record in &change.records {
+            let (key, value) = (Some(&record.key[..]), record.value.as_deref());
+            builder.try_append(broker.wall, key, value, &[]).unwrap();
+        }
+        let bytes = builder.build_unsequenced();
+        let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);
+        let appended = partition.append_at(change.log_end, &batch, *epoch, broker.wall);
+        if !appended.map_err(|error| error.code())? {
+            return Ok(None);
+        }
+        let confirmation = change.confirmation(registry);
+        pending.appended = Some((change, *epoch));
+        Ok(confirmation)
+    }
+
+    fn facts(&self, broker: &Surroundings) -> Facts {
+        let at = self.partition.at();
+        Facts {
+            cluster: broker.image().cluster(),
+            topic: at.topic,
+            log_end: self.partition.reader().log_end(),
+            leader_epoch: self.epoch,
+            unclean_epoch: broker.image().partition(at).unwrap().unclean_epoch,
+            is_mirror: false,
+            batch_bytes_max: self.partition.settings().batch_bytes_max,
+            bytes_max: usize::MAX,
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Mixed histories: all features in one cluster, and on one partition wherever the product allows it.
+//!
+//! | topic | features |
+//! |---|---|
+//! | `events` | A mirror with two copiers, which a queue reads. It is tiered or compacted, and after its promotion it gets a transaction. |
+//! | [`OUTPUT`] | The output of two transactional ids. It is tiered or compacted, and tiered if the mirror is not. |
+//! | `__consumer_offsets` | Two compacted shards, with the transactions, the saves of the queue, and the copied commits. |
+//! | `_schemas` | The compacted log of the registry. |
+//! | [`LOSSY`] | Only if the theme changes the durability, because the checks of the other topics allow no loss. |
+//!
+//! The replicas of all topics move. The invariants of each feature hold unchanged.
+
+use thalweg_broker::cluster::{ControllerRequest, NewTopic};
+use thalweg_broker::config::SCHEMA_REGISTRY;
+use thalweg_protocol::TopicPartition;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+
+use crate::client::Role;
+use crate::producer::{Producer, Workload};
+use crate::schemas::Registrar;
+use crate::topic::TopicPlan;
+use crate::totals::Occurrence;
+use crate::world::World;
+
+pub const OUTPUT: &str = "copies";
+pub const LOSSY: &str = "metrics";
+
+impl World {
+    /// Creates the topics of the transactions, the mirror and the registry, and returns their clients.
+    pub fn begin_mixed(&mut self) -> Result<Vec<Role>, String> {
+        use Occurrence::{CompactedMirror, CompactedOutput, TieredMirror, TieredOutput};
+        let plan = TopicPlan::for_queue(self.theme.for_transactions(), false, &mut self.planner);
+        let (tiered, compacted) = (plan.clone().for_tiering(), plan.compacted());
+        let (mirror, output, occurrences) = match self.planner.u8(..8) {
+            0..2 => (compacted, tiered, [CompactedMirror, TieredOutput]),
+            2..5 => (tiered, compacted, [TieredMirror, CompactedOutput]),
+            _ => (tiered.clone(), tiered, [TieredMirror, TieredOutput]),
+        };
+        for occurrence in occurrences {
+            self.totals.note(occurrence, 1);
+        }
+        self.create_transaction_topics(OUTPUT, TopicPlan { partitions: 2, ..output })?;
+        let mut roles = self.transaction_roles();
+        roles.extend(self.begin_mirror(mirror.clone())?);
+        let single = TopicPlan { partitions: 1, ..mirror };
+        roles.extend(self.begin_registry(single.clone())?);
+        if self.theme.may_lose() {
+            roles.push(self.begin_lossy(single)?);
+        }
+        Ok(roles)
+    }
+
+    fn begin_registry(&mut self, plan: TopicPlan) -> Result<[Role; 2], String> {
+        let mut topic = plan.compacted().request(SCHEMAS_TOPIC);
+        topic.configs.push((SCHEMA_REGISTRY.to_owned(), "true".to_owned()));
+        let at = self.add_topic(topic)?;
+        Ok([at; 2].map(|at| Role::Registrar(Registrar::new(at))))
+    }
+
+    fn begin_lossy(&mut self, plan: TopicPlan) -> Result<Role, String> {
+        let at = self.add_topic(TopicPlan { is_compacted: false, ..plan }.request(LOSSY))?;
+        let workload = Workload { has_keys: false, may_lose: true, jobs: None, ..plan.workload };
+        Ok(Role::Producer(Producer::new(at, 0, workload)))
+    }
+
+    /// Creates a further topic with one partition, which faults may hit.
+    pub fn add_topic(&mut self, topic: NewTopic) -> Result<TopicPartition, String> {
+        let (name, topics) = (topic.name.clone(), vec![topic]);
+        self.request(&ControllerRequest::CreateTopics { topics, validate_only: false })?;
+        let created = self.invariants.image().topic_named(&name);
+        let at = created.and_then(|topic| topic.partition_ids().next());
+        let at = at.ok_or_else(|| format!("{name} was not created"))?;
+        self.partitions.push(at);
+        Ok(at)
+    }
+}

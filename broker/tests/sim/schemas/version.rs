@@ -1,0 +1,47 @@
+//! A version of a subject, in the form in which the checks compare it.
+
+use serde_json::Value;
+
+pub const SUBJECTS: [&str; 2] = ["events-key", "events-value"];
+
+/// The index of a subject, and the number of a version.
+pub type Slot = (usize, i64);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Version {
+    pub slot: Slot,
+    /// `None` for a permanent deletion.
+    pub content: Option<Content>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Content {
+    pub id: i64,
+    /// The checksum of the schema's text.
+    pub schema: u32,
+    pub is_deleted: bool,
+}
+
+impl Version {
+    /// `None` if the record of `_schemas` is about something else.
+    pub fn of_record(key: &[u8], value: Option<&[u8]>) -> Option<Self> {
+        let parse = |bytes| serde_json::from_slice::<Value>(bytes).unwrap();
+        let key = Some(parse(key)).filter(|key| key["keytype"] == "SCHEMA")?;
+        Some(value.map_or(Self { slot: slot_of(&key), content: None }, |it| Self::of(&parse(it))))
+    }
+
+    /// From the value of a record, or from a response.
+    pub fn of(version: &Value) -> Self {
+        let content = Content {
+            id: version["id"].as_i64().unwrap(),
+            schema: crc32fast::hash(version["schema"].as_str().unwrap().as_bytes()),
+            is_deleted: version["deleted"] == true,
+        };
+        Self { slot: slot_of(version), content: Some(content) }
+    }
+}
+
+fn slot_of(version: &Value) -> Slot {
+    let subject = SUBJECTS.iter().position(|it| version["subject"] == *it).unwrap();
+    (subject, version["version"].as_i64().unwrap())
+}
