@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use thalweg_protocol::native::{Api, PREFACE};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use thalweg_tls::{ServerName, Stream};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::net::tcp::ReadHalf;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
@@ -68,15 +68,16 @@ impl Line {
         caller.set_nodelay(true)?;
         broker.set_nodelay(true)?;
         let (mut from_caller, mut to_caller) = caller.split();
-        let (mut from_broker, mut to_broker) = broker.split();
         // In both protocols the caller begins, with at least as many bytes as the preface has.
         let (mut first, mut closed) = ([0; PREFACE.len()], [0]);
         tokio::select! {
             read = from_caller.read_exact(&mut first) => read?,
-            _ = from_broker.read(&mut closed) => return Ok(()),
+            _ = broker.read(&mut closed) => return Ok(()),
         };
-        to_broker.write_all(&first).await?;
         let is_native = first == PREFACE;
+        let mut broker = self.open(broker, is_native).await?;
+        let (mut from_broker, mut to_broker) = broker.split();
+        to_broker.write_all(&first).await?;
         // The correlation ids of produce requests without a response.
         let produced = Mutex::new(HashSet::new());
         let produced = || produced.lock().unwrap_or_else(PoisonError::into_inner);
@@ -90,6 +91,7 @@ impl Line {
                     produced().extend(request.get(8..12).map(<[u8]>::to_vec));
                 }
                 to_broker.write_all(&request).await?;
+                to_broker.flush().await?;
             }
         };
         let responses = async {
@@ -107,6 +109,13 @@ impl Line {
             ended = requests => ended,
             ended = responses => ended,
         }
+    }
+
+    /// Starts TLS with the broker, if the proxies add it.
+    async fn open(&self, broker: TcpStream, is_native: bool) -> io::Result<Stream> {
+        let tls = self.state.borrow().tls.clone().filter(|_| is_native);
+        let Some(config) = tls else { return Ok(Stream::plain(broker)) };
+        Stream::connect(broker, config, ServerName::from(self.broker.address.ip())).await
     }
 
     /// Waits while the broker's acknowledgements are held back.
@@ -162,7 +171,7 @@ impl Line {
 }
 
 /// The next frame with its length, or else the next bytes. The end of the connection is an error.
-async fn receive(from: &mut ReadHalf<'_>, is_framed: bool) -> io::Result<Vec<u8>> {
+async fn receive(from: &mut (impl AsyncRead + Unpin), is_framed: bool) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(PIECE_BYTES);
     let is_whole = if is_framed {
         let length = from.read_u32().await?;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use thalweg_tls::ClientConfig;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
@@ -81,6 +82,12 @@ impl Network {
     pub fn block_port(&self, index: usize, callers: &[Peer]) {
         let shut_out = callers.iter().map(|caller| (*caller, Peer::Broker(index)));
         self.state.send_modify(|state| state.shut_out = shut_out.collect());
+    }
+
+    /// Adds TLS to the connections of plain native clients. Only in those can a proxy find the acknowledgements of brokers
+    /// that require TLS. Connections that have TLS already pass unchanged.
+    pub fn add_tls(&self, config: Arc<ClientConfig>) {
+        self.state.send_modify(|state| state.tls = Some(config));
     }
 
     /// Holds back the acknowledgements of these brokers only.

@@ -1,6 +1,9 @@
 //! The running brokers and the faults of the network, which all connections watch.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+
+use thalweg_tls::ClientConfig;
 
 /// A running broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +32,8 @@ pub(super) struct State {
     pub(super) shut_out: Vec<Direction>,
     /// The brokers whose acknowledgements are held back.
     pub(super) held: Vec<usize>,
+    /// The TLS with which plain connections of the native protocol continue to the brokers.
+    pub(super) tls: Option<Arc<ClientConfig>>,
 }
 
 impl State {

@@ -41,7 +41,7 @@ const ORDER: &[(&str, &[&str])] = &[
             "remote",
         ],
     ),
-    ("tools/harness", &["protocol", "foundation", "storage"]),
+    ("tools/harness", &["protocol", "tls", "foundation", "storage"]),
     ("tools/testing", &["sasl", "tls", "storage", "broker", "client", "harness"]),
     ("tools/schemas", &["protocol", "tls", "download", "schema-formats", "client"]),
     ("tools/operations", &["protocol", "sasl", "tls", "base", "client", "schemas"]),
