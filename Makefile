@@ -71,7 +71,7 @@ flips: ## every bit of every batch header and side file of a replica, flipped in
 	STEP=$(or $(STEP),1) $(TEST) --lib -- --include-ignored --nocapture flips::every_nth
 
 # N chooses the number of faults instead of the time.
-chaos: ## every kind of fault on three brokers, and a checker for all that their clients see: make chaos MINUTES=5 SEED=7
+chaos: ## every kind of fault on three brokers, and a checker for all that their clients see: make chaos MINUTES=5 SEED=7; ALL=1 secures them, and runs all features
 	ROOT=$$([ $$(id -u) = 0 ] || echo no) $(TEST) --test cluster -- --include-ignored --nocapture chaos::
 
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50

@@ -5,12 +5,16 @@ use std::process::Command;
 
 use rustix::process::Signal;
 use tempfile::TempDir;
-use thalweg_client::{Admin, BrokerId, Client, DescribedTopic, DescribedVoter, LeaderChoice};
+use thalweg_client::{
+    Admin, AdminError, BrokerId, Client, DescribedTopic, DescribedVoter, LeaderChoice,
+};
 use thalweg_harness::proxy::{Backend, Direction, Network, Peer};
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{
     Broker, ClosedPort, Ran, Turn, program, run, say, thalweg, until, until_async,
 };
+
+use crate::keys::Keys;
 
 pub const BROKERS: usize = 3;
 
@@ -27,6 +31,8 @@ pub struct Cluster {
     settings: Vec<String>,
     /// The configuration file of all brokers of this build.
     config: Option<PathBuf>,
+    /// The keys with which clients and commands log in, if the brokers require that.
+    keys: Option<Keys>,
     /// One for each broker, or none.
     shims: Vec<Shim>,
     /// The binary with which each broker starts, if it is not the built binary.
@@ -87,6 +93,7 @@ impl Cluster {
             files,
             settings: settings.iter().map(ToString::to_string).collect(),
             config: None,
+            keys: None,
             shims,
             programs: vec![program.map(Path::to_owned); BROKERS],
             folder: None,
@@ -104,6 +111,16 @@ impl Cluster {
     /// Chooses the configuration file for the next starts of all brokers.
     pub fn configure(&mut self, config: PathBuf) {
         self.config = Some(config);
+    }
+
+    /// Lets clients and commands log in as the admin of brokers that have the settings of these keys.
+    pub fn log_in(&mut self, keys: Keys) {
+        keys.add_tls(&self.network);
+        self.keys = Some(keys);
+    }
+
+    pub const fn keys(&self) -> Option<&Keys> {
+        self.keys.as_ref()
     }
 
     /// Starts the broker with this index, for the first time or again.
@@ -262,13 +279,20 @@ impl Cluster {
         self.network.addresses()
     }
 
+    /// A client command for this cluster.
+    pub fn command(&self, args: &[&str]) -> Command {
+        command(&self.addresses(), self.keys(), args)
+    }
+
     /// Runs a client command to its end.
     pub fn run(&self, args: &[&str]) -> Ran {
-        run(thalweg().env("THALWEG_BROKER", self.addresses()).args(args), b"")
+        run(&mut self.command(args), b"")
     }
 
     pub fn client(&self) -> Client {
-        Client::builder().bootstrap(self.addresses()).client_name("test").build().unwrap()
+        let open =
+            || Client::builder().bootstrap(self.addresses()).client_name("test").build().unwrap();
+        self.keys().map_or_else(open, |keys| keys.admin(&self.addresses()))
     }
 }
 
@@ -278,6 +302,25 @@ impl Drop for Cluster {
             say(&format!("data and logs of the brokers stay in {}", folder.keep().display()));
         }
     }
+}
+
+/// A client command for the brokers at these addresses. With keys, it logs in as the admin.
+pub fn command(addresses: &str, keys: Option<&Keys>, args: &[&str]) -> Command {
+    let mut command = thalweg();
+    command.env("THALWEG_BROKER", addresses).args(args);
+    if let Some(keys) = keys {
+        keys.log_in(&mut command);
+    }
+    command
+}
+
+/// All topics with their replicas, except the topics of the coordinators.
+pub async fn all_topics(admin: &Admin) -> Result<Vec<DescribedTopic>, AdminError> {
+    let mut topics = Vec::new();
+    for listed in admin.list_topics().await?.iter().filter(|it| !it.name.starts_with("__")) {
+        topics.push(admin.describe_topic_metadata(&listed.name).await?);
+    }
+    Ok(topics)
 }
 
 /// Waits until three brokers vote and answer, so that any one of them may fail.

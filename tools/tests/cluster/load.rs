@@ -88,6 +88,14 @@ pub struct Load {
 
 impl Load {
     pub async fn start(client: &Client, topics: &[&'static str]) -> Self {
+        Self::start_with_pause(client, topics, PAUSE).await
+    }
+
+    pub async fn start_with_pause(
+        client: &Client,
+        topics: &[&'static str],
+        pause: Duration,
+    ) -> Self {
         let partitions =
             topics.iter().flat_map(|topic| (0..PARTITIONS).map(move |it| (*topic, it)));
         let progress: Progress = Arc::new(partitions.map(|at| (at, AtomicU64::new(0))).collect());
@@ -99,11 +107,15 @@ impl Load {
                 let producer = builder.build().await.unwrap();
                 let (receipts, waiting) = mpsc::channel(IN_FLIGHT_MAX);
                 let (stop, journal) = (stop.subscribe(), journal.clone());
-                tasks.spawn(publish(producer, topic, codec, stop, journal, receipts));
+                tasks.spawn(publish(producer, topic, codec, pause, stop, journal, receipts));
                 tasks.spawn(collect(waiting, topic, Arc::clone(&progress)));
             }
         }
         Self { stop, progress, tasks, journal }
+    }
+
+    pub fn acknowledged(&self) -> u64 {
+        self.progress.values().map(|count| count.load(Ordering::Relaxed)).sum()
     }
 
     /// Waits until every partition has acknowledged another record.
@@ -131,11 +143,12 @@ async fn publish(
     producer: Producer,
     topic: &'static str,
     codec: u32,
+    pause: Duration,
     stop: watch::Receiver<bool>,
     journal: Journal,
     receipts: mpsc::Sender<(Sending, Receipt)>,
 ) {
-    let (mut ticks, mut number) = (interval(PAUSE), 0);
+    let (mut ticks, mut number) = (interval(pause), 0);
     while !*stop.borrow() {
         ticks.tick().await;
         for _ in 0..RECORDS {

@@ -3,7 +3,8 @@
 //! - `commands`: A single `thalweg produce` and a single `thalweg consume --group` continue while three leaders are killed,
 //!   each with a batch in flight: every line arrives once, and in order per key.
 //! - `chaos`: Faults of every kind hit the controller and leaders. A checker judges all that producers, consumers, a group,
-//!   transactional copiers and the workers of a queue have seen. Most topics are tiered, and their store fails, too.
+//!   transactional copiers and the workers of a queue have seen. Most topics are tiered, and their store fails, too. With
+//!   `ALL=1` the cluster is secured, and also has a compacted topic, rival schemas, mirrors and backups.
 //! - `checking`: `cluster check` and `/can-stop` refuse a stop that the cluster cannot afford. `cluster status` and `top` name
 //!   dead and sick brokers without waiting for them.
 //! - `leaders`: Leaders are killed, paused and isolated under load. No acknowledged record is lost, duplicated or reordered, in
@@ -65,6 +66,7 @@ mod faults;
 mod feed;
 mod forming;
 mod growing;
+mod keys;
 mod kubernetes;
 mod leaders;
 mod load;
@@ -74,7 +76,9 @@ mod power_cut;
 mod readers;
 mod registry;
 mod removal;
+mod restored;
 mod sick;
+mod source;
 mod standby;
 mod stored;
 mod tiering;

@@ -7,19 +7,47 @@ use thalweg_client::Client;
 use thalweg_harness::say;
 use thalweg_test::history::ViolationKind::{Anomaly, Gap, Overtaken};
 use thalweg_test::history::{
-    Action, Evidence, Journal, Operation, RecordId, assert_none, check_strictly,
+    Action, Evidence, Journal, Operation, Outcome, RecordId, TopicPartition, assert_none,
+    check_strictly,
 };
 
 use crate::load::{COMPACTED, key, value};
 
-/// Reads the leaders' copies of the topics, and compares them with the history of the load.
-pub async fn check(client: &Client, sent: &Journal) {
+/// Reads the leaders' copies of the topics, and compares them with the history of the load. Returns the number of records.
+pub async fn check(client: &Client, sent: &Journal) -> usize {
+    let (count, history) = read(client, sent).await;
+    judge(&history);
+    count
+}
+
+/// The same for a restored backup, whose partitions have these ends.
+pub async fn check_below(client: &Client, sent: &Journal, end: impl Fn(TopicPartition) -> i64) {
+    let (_, mut history) = read(client, sent).await;
+    history.retain_mut(|operation| match &mut operation.action {
+        Action::Send { outcome: Outcome::Ok(Some(offset)), .. } => {
+            *offset < end(operation.partition)
+        }
+        // Without an offset, the record may lie on either side of the end.
+        Action::Send { outcome, .. } => {
+            *outcome = Outcome::Unknown;
+            true
+        }
+        _ => true,
+    });
+    judge(&history);
+}
+
+async fn read(client: &Client, sent: &Journal) -> (usize, Vec<Operation>) {
     // Each copy is judged by itself, because each broker compacts at its own times.
     let journal = sent.fork();
-    say(&format!("{} records are stored", journal.read_to_end(client).await));
-    let history = journal.finish();
-    let required = required_after_compaction(&history);
-    let mut found = check_strictly(&history);
+    let count = journal.read_to_end(client).await;
+    say(&format!("{count} records are stored"));
+    (count, journal.finish())
+}
+
+fn judge(history: &[Operation]) {
+    let required = required_after_compaction(history);
+    let mut found = check_strictly(history);
     found.retain(|it| match (it.partition.topic, &it.kind) {
         (COMPACTED, Anomaly(Evidence::Lost { record, .. })) => required.contains(record),
         (COMPACTED, Gap(_) | Overtaken(_)) => false,

@@ -23,7 +23,10 @@ use super::{COPIES, PARTITIONS, TOPICS, partitions_of};
 /// Only a `synced` topic keeps all its records through every fault.
 const INPUT: &str = TOPICS[0];
 
-const GROUP: &str = "copiers";
+pub const GROUP: &str = "copiers";
+
+/// The beginning of the transactional ids.
+pub const ID_PREFIX: &str = "copier-";
 
 const COPIERS: u32 = 2;
 
@@ -88,7 +91,7 @@ impl Copiers {
         for number in 0..COPIERS {
             let copier = Copier {
                 client: client.clone(),
-                id: format!("copier-{number}"),
+                id: format!("{ID_PREFIX}{number}"),
                 journal: journal.clone(),
                 ended: Arc::clone(&ended),
                 record: RecordId { producer: FIRST_PRODUCER + number, number: 0 },
@@ -98,6 +101,10 @@ impl Copiers {
             tasks.spawn(copier.run(stop.subscribe()));
         }
         Self { ended, journal: journal.clone(), stop, tasks }
+    }
+
+    pub fn committed(&self) -> u64 {
+        self.ended.committed.load(Ordering::Relaxed)
     }
 
     /// Waits until the whole input is copied and no transaction is open. Call it after the writers have finished.

@@ -131,6 +131,8 @@ pub struct Chaos<'a> {
     journal: &'a Journal,
     client: Client,
     admin: Admin,
+    /// The number of replicas that have moved to a guest, and back.
+    pub moved: u64,
 }
 
 impl<'a> Chaos<'a> {
@@ -141,7 +143,7 @@ impl<'a> Chaos<'a> {
         journal: &'a Journal,
     ) -> Self {
         let client = cluster.client();
-        Self { cluster, disks, writers, journal, admin: client.admin(), client }
+        Self { cluster, disks, writers, journal, admin: client.admin(), client, moved: 0 }
     }
 
     /// The faults that this machine allows. `FAULT` selects those whose names contain it.
@@ -217,7 +219,7 @@ impl<'a> Chaos<'a> {
                     (0..BROKERS).map(Peer::Broker).chain(random.bool().then_some(Peer::Client));
                 self.cluster.block_port(victim, &callers.collect::<Vec<_>>());
             }
-            Fault::FullDisk => self.fill_disk(victim),
+            Fault::FullDisk => self.fill_disk(victim).await,
             Fault::HangingSyncs => self.cluster.shim(victim).hold_syncs(),
             Fault::FrozenDisk => injected.frozen = Some(self.disks().freeze(victim)),
             Fault::SlowDisk => self.cluster.shim(victim).delay_syncs(random.i64(SLOW_SYNC_MS)),
@@ -262,11 +264,13 @@ impl<'a> Chaos<'a> {
             Fault::KilledInMoves | Fault::Drained => {
                 self.cluster.release_acknowledgements();
                 let guest = injected.guest.unwrap();
-                if fault == Fault::Drained {
-                    guest.cancel_drain(id(victim)).await;
-                } else {
+                if fault == Fault::KilledInMoves {
                     self.cluster.start_one(victim);
                     guest.finish_moves().await;
+                }
+                self.moved += guest.count_replicas().await;
+                if fault == Fault::Drained {
+                    guest.cancel_drain(id(victim)).await;
                 }
                 guest.leave().await;
             }
@@ -387,12 +391,14 @@ impl<'a> Chaos<'a> {
     }
 
     /// Fills the disk, and waits until the broker has noticed.
-    fn fill_disk(&mut self, victim: usize) {
+    async fn fill_disk(&self, victim: usize) {
         self.disks().fill(victim);
-        let broker = self.cluster.broker(victim);
-        broker.metrics_until("its disk is full", |now| {
-            now.sum("thalweg_log_directory_state", "read_only") > 0.5
-        });
+        until_async("the broker's disk is full", async || {
+            let brokers = self.admin.describe_brokers().await.ok()?;
+            let broker = brokers.iter().find(|it| it.id == id(victim))?;
+            broker.directories.iter().any(|it| it.state == "read-only").then_some(())
+        })
+        .await;
     }
 
     /// Restarts all brokers, each as soon as `cluster check` allows it.

@@ -4,10 +4,11 @@ use tempfile::TempDir;
 use thalweg_client::{
     Admin, AlterCluster, BrokerId, DescribedBroker, DescribedDrain, PartitionMove,
 };
-use thalweg_harness::{Broker, until_async};
+use thalweg_harness::process::ANY_PORT;
+use thalweg_harness::proxy::{Backend, Network};
+use thalweg_harness::{Broker, thalweg, until_async};
 
-use super::partitions;
-use crate::brokers::{BROKERS, Cluster, id};
+use crate::brokers::{BROKERS, Cluster, all_topics, id};
 
 const THROTTLE: &str = "replica_catch_up_bytes_per_second_max";
 
@@ -18,24 +19,40 @@ pub struct Guest {
     broker: Broker,
     id: BrokerId,
     admin: Admin,
+    _proxy: Network,
     _folder: TempDir,
 }
 
 impl Guest {
     pub async fn join(cluster: &Cluster) -> Self {
         let (folder, admin) = (tempfile::tempdir().unwrap(), cluster.client().admin());
-        let join = format!("join={}", cluster.addresses());
-        let store = cluster.settings().filter(|it| it.starts_with("tiering."));
-        let settings: Vec<_> = store.chain([join.as_str()]).collect();
-        let broker = Broker::start_set(&folder.path().join("guest"), &settings, &[]);
+        // Plain clients need a proxy to reach a broker that requires TLS.
+        let proxy = Network::new(1).unwrap();
+        if let Some(keys) = cluster.keys() {
+            keys.add_tls(&proxy);
+        }
+        let (mut serve, address) = (thalweg(), proxy.address(0));
+        let listener = format!("listeners={ANY_PORT}?advertised={address}");
+        serve.args([
+            "serve",
+            "--output",
+            "json",
+            "--http",
+            ANY_PORT,
+            "--join",
+            &cluster.addresses(),
+        ]);
+        serve.args(cluster.settings().chain([&*listener]).flat_map(|setting| ["--set", setting]));
+        serve.arg("--data-dir").arg(folder.path().join("guest"));
+        let broker = Broker::spawn(&mut serve, &cluster.folder().join("guest"));
+        proxy.set(0, Some(Backend { pid: broker.pid(), address: broker.address.parse().unwrap() }));
         let id = until_async("the guest is registered", async || {
             let brokers = admin.describe_cluster().await.ok()?.brokers;
-            let is_guest =
-                |it: &&DescribedBroker| format!("{}:{}", it.host, it.port) == broker.address;
+            let is_guest = |it: &&DescribedBroker| format!("{}:{}", it.host, it.port) == address;
             brokers.iter().find(is_guest).map(|it| it.id)
         })
         .await;
-        Self { broker, id, admin, _folder: folder }
+        Self { broker, id, admin, _proxy: proxy, _folder: folder }
     }
 
     /// Starts throttled moves of all replicas of a broker to the guest.
@@ -44,9 +61,13 @@ impl Guest {
         let replace = |place| if place == source { self.id } else { id(place) };
         let brokers: Vec<_> = (0..BROKERS).map(replace).collect();
         until_async("the moves begin", async || {
-            let moves = partitions();
-            let moves = moves.map(|it| PartitionMove::to(it.topic, it.partition, brokers.clone()));
-            match self.admin.move_replicas(moves.collect()).await {
+            let mut moves = Vec::new();
+            for topic in all_topics(&self.admin).await.map_err(Err)? {
+                let to =
+                    |partition| PartitionMove::to(topic.name.as_str(), partition, brokers.clone());
+                moves.extend(topic.partitions.iter().map(|it| to(it.partition)));
+            }
+            match self.admin.move_replicas(moves).await {
                 Ok(moved) if moved.iter().all(|it| it.error.is_none()) => Ok(()),
                 other => Err(other),
             }
@@ -62,6 +83,18 @@ impl Guest {
             other => Err(other),
         })
         .await;
+    }
+
+    /// Waits until the guest is in sync in every partition of every topic. Returns the number of these partitions.
+    pub async fn count_replicas(&self) -> u64 {
+        until_async("the guest has a replica of every partition", async || {
+            let topics = all_topics(&self.admin).await.map_err(Err)?;
+            let mut partitions = topics.iter().flat_map(|it| &it.partitions);
+            let count =
+                partitions.try_fold(0, |sum, it| it.isr.contains(&self.id).then_some(sum + 1));
+            count.ok_or(Ok(topics))
+        })
+        .await
     }
 
     /// Drains a broker, and waits until it has neither replicas nor a vote.

@@ -2,24 +2,34 @@
 //! queue run. All that the clients see goes into a history, which `thalweg_test::history` judges at the end. Most
 //! topics are tiered, and their store has faults of its own.
 //!
+//! With `ALL=1`, the cluster requires TLS, logins and rights, and also has the work of `combined`.
+//!
 //! `SEED` chooses the faults, their order, their length and the brokers. The run ends after `MINUTES`, or after `N` faults;
-//! without either, after one fault of each kind. The first fault of each kind hits the controller, because a run in which one
+//! without either, after one fault of each kind. It goes on until every feature has made progress.
+//! The first fault of each kind hits the controller, because a run in which one
 //! never does fails as vacuous.
 //!
 //! No partition may be without writes for more than 15 s (`GAP_SECONDS`) while two brokers are healthy. To show that, the first
 //! fault of each kind, and half of the later ones, last until all partitions are written to in spite of it.
 
+mod backups;
 mod bits;
+mod combined;
 pub mod copiers;
 mod disks;
 mod faults;
+mod features;
 mod guest;
 mod member;
+mod mirrors;
 mod progress;
 pub mod readers;
+mod schemas;
 mod store;
 mod tally;
+mod users;
 pub mod verdict;
+mod visitors;
 mod workers;
 pub mod writers;
 
@@ -33,15 +43,20 @@ use thalweg_test::history::{Journal, TopicPartition};
 use tokio::time::Instant;
 
 use crate::brokers::{BROKERS, Cluster, lead};
+use crate::keys::Keys;
+use crate::source::COUNTED;
 use crate::tiering::bucket::Bucket;
+use combined::Combined;
 use copiers::Copiers;
 use disks::Disks;
 use faults::{Chaos, Plan, Target};
+use features::{Counts, Features};
 use readers::Readers;
 use store::Store;
 use tally::Tally;
+use users::Users;
 use verdict::Verdict;
-use workers::Workers;
+use workers::{JOBS, Workers};
 use writers::Writers;
 
 /// A topic that is acknowledged when it is synced on disk, and one that is acknowledged when it is in memory.
@@ -74,12 +89,19 @@ pub async fn create_topics(client: &Client) {
 }
 
 /// Injects faults until the time is over, and at least one of each kind.
-async fn run(chaos: &mut Chaos<'_>, journal: &Journal, random: &mut Rng) -> Tally {
+async fn run(
+    chaos: &mut Chaos<'_>,
+    journal: &Journal,
+    counts: impl Fn() -> Counts,
+    random: &mut Rng,
+) -> (Tally, Features) {
     let started = Instant::now();
     let length = number("MINUTES").map(|minutes| Duration::from_secs(60 * minutes));
     let count = number("N").unwrap_or(0);
     let (mut tally, mut next) = (Tally::new(&chaos.faults()), Vec::new());
+    let mut features = Features::new(&counts());
     while tally.lacks_any()
+        || features.lacks_any()
         || tally.total() < count
         || length.is_some_and(|length| started.elapsed() < length)
     {
@@ -95,54 +117,119 @@ async fn run(chaos: &mut Chaos<'_>, journal: &Journal, random: &mut Rng) -> Tall
         let (hit, gap) = chaos.fail(Plan { fault, target, must_be_overcome }, random).await;
         tally.add(fault, hit, gap);
         journal.check_troubles();
+        features.update(&counts());
     }
-    tally
+    (tally, features)
+}
+
+/// With keys, the cluster is secured.
+fn start_cluster(disks: Option<&Disks>, bucket: &Bucket, keys: Option<Keys>) -> Cluster {
+    // Each broker fails again and again, and is soon in quarantine for 30 times this time.
+    let mut settings = vec!["quarantine_ms=100", "initial_balance=on"];
+    settings.extend(["storage.free_bytes_min=4MiB", "storage.compaction_check_interval_ms=2s"]);
+    // Enough for every broker to be a coordinator, and few enough for quick drains.
+    settings.extend(keys.is_some().then_some("groups.offsets_partitions=6"));
+    let secured: Vec<_> = keys.iter().flat_map(Keys::settings).collect();
+    settings.extend(store::SETTINGS.into_iter().chain(secured.iter().map(String::as_str)));
+    let folders = disks.map(Disks::folders);
+    let mut cluster = Cluster::start_with_shims(folders.as_deref(), &bucket.settings(&settings));
+    if let Some(keys) = keys {
+        cluster.log_in(keys);
+    }
+    cluster
+}
+
+/// All clients of a run.
+struct Clients {
+    /// The application's user in a secured cluster.
+    client: Client,
+    writers: Writers,
+    readers: Readers,
+    copiers: Copiers,
+    workers: Workers,
+    combined: Option<Combined>,
+    store: Store,
+}
+
+impl Clients {
+    async fn start(cluster: &Cluster, bucket: Arc<Bucket>, journal: &Journal, seed: u64) -> Self {
+        let (admin, addresses) = (cluster.client(), cluster.addresses());
+        let users = if cluster.keys().is_some() { Some(Users::add(cluster).await) } else { None };
+        let (client, visible, pause) = match &users {
+            Some(users) => {
+                let client = users.application(&addresses).build().unwrap();
+                // Half the rate leaves time for TLS and for the other features.
+                (client, users.application_without_tls(&addresses), 2 * writers::PAUSE)
+            }
+            None => (admin.clone(), admin.clone(), writers::PAUSE),
+        };
+        create_topics(&client).await;
+        // Generators of their own, so that a seed keeps its faults.
+        let random = || Rng::with_seed(seed);
+        let writers = Writers::start_with([&client, &visible], pause, journal).await;
+        let readers = Readers::start(&client, journal, random()).await;
+        let copiers = Copiers::start(&client, journal).await;
+        let workers = Workers::start(&client, random()).await;
+        let (combined, others) = match users {
+            Some(users) => {
+                (Some(Combined::start(cluster, users, &client, journal).await), vec![JOBS, COUNTED])
+            }
+            None => (None, vec![JOBS]),
+        };
+        let tiered = (TOPICS[usize::from(seed.is_multiple_of(2))], others);
+        let store = Store::start(bucket, (&admin, journal), tiered, random()).await;
+        writers.go_on().await;
+        Self { client, writers, readers, copiers, workers, combined, store }
+    }
+
+    fn counts(&self) -> Counts {
+        let mut counts = vec![
+            ("records acknowledged", self.writers.acknowledged()),
+            ("transactions committed", self.copiers.committed()),
+            ("jobs delivered and decoded", self.workers.delivered()),
+            ("reads of remote records", self.store.remote_reads()),
+        ];
+        counts.extend(self.combined.iter().flat_map(Combined::counts));
+        counts
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs root"]
 async fn clients_see_no_anomaly() {
     let seed = number("SEED").unwrap_or(1);
-    let mut random = Rng::with_seed(seed);
-    let disks = Disks::create();
-    // Each broker fails again and again, and is soon in quarantine for 30 times this time.
-    let settings = ["storage.free_bytes_min=4MiB", "quarantine_ms=100", "initial_balance=on"];
-    let bucket = Arc::new(Bucket::start());
-    let settings = bucket.settings(&[&settings[..], &store::SETTINGS].concat());
-    let folders = disks.as_ref().map(Disks::folders);
-    let mut cluster = Cluster::start_with_shims(folders.as_deref(), &settings);
+    let keys = (number("ALL") > Some(0)).then(|| Keys::init(&[]));
+    let (disks, bucket) = (Disks::create(), Arc::new(Bucket::start()));
+    let mut cluster = start_cluster(disks.as_ref(), &bucket, keys);
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
-    let client = cluster.client();
-    create_topics(&client).await;
-    let journal = Journal::start(&ALL_TOPICS);
+    let (admin, journal) = (cluster.client(), Journal::start(&ALL_TOPICS));
     let verdict = Verdict::new(&journal, cluster.folder().join("history.txt"));
-    let writers = Writers::start(&client, &journal).await;
-    let readers = Readers::start(&client, &journal, random.fork()).await;
-    let copiers = Copiers::start(&client, &journal).await;
-    // A generator of its own, so that a seed keeps its faults.
-    let workers = Workers::start(&client, Rng::with_seed(seed)).await;
-    let tiered = TOPICS[usize::from(seed.is_multiple_of(2))];
-    let store =
-        Store::start(Arc::clone(&bucket), (&client, &journal), tiered, Rng::with_seed(seed)).await;
-    writers.go_on().await;
+    let clients = Box::pin(Clients::start(&cluster, Arc::clone(&bucket), &journal, seed)).await;
 
-    let mut chaos = Chaos::new(&mut cluster, disks.as_ref(), &writers, &journal);
-    let tally = run(&mut chaos, &journal, &mut random).await;
+    let mut chaos = Chaos::new(&mut cluster, disks.as_ref(), &clients.writers, &journal);
+    let mut random = Rng::with_seed(seed);
+    let (tally, features) = run(&mut chaos, &journal, || clients.counts(), &mut random).await;
+    let moved = chaos.moved;
+    say(&format!("{}\n{}", tally.table(), features.table()));
+    say(&format!("{moved} replicas have moved to a fourth broker, and back"));
 
-    let store_table = store.finish(&client).await;
+    clients.combined.iter().for_each(Combined::stop_backups);
+    say(&clients.store.finish(&admin).await);
     chaos.until_healthy(None).await;
-    let sent = writers.finish().await;
-    readers.finish(&client).await;
-    copiers.finish(&client).await;
-    workers.finish(&client).await;
+    say(&clients.writers.finish().await.to_string());
+    clients.readers.finish(&clients.client).await;
+    clients.copiers.finish(&clients.client).await;
+    clients.workers.finish(&clients.client).await;
+    if let Some(combined) = clients.combined {
+        Box::pin(combined.finish(&cluster)).await;
+    }
     for place in 0..BROKERS {
         // Consumers read from leaders, so this compares the copies of all brokers.
-        lead(&client.admin(), &ALL_TOPICS, place).await;
-        readers::read_everything(&client, &journal).await;
+        lead(&admin.admin(), &ALL_TOPICS, place).await;
+        readers::read_everything(&clients.client, &journal).await;
     }
     journal.check_troubles();
     cluster.stop();
-    say(&format!("{}\n{store_table}{sent}", tally.table()));
     assert_eq!(verdict.anomalies(), 0, "anomalies with SEED={seed}");
     tally.check();
 }

@@ -9,13 +9,12 @@ use std::time::Duration;
 use fastrand::Rng;
 use thalweg_client::{AlterTopic, Client, Offset, StartAt};
 use thalweg_harness::s3::{Fault, S3Mock};
-use thalweg_harness::{DEADLINE, say, until};
+use thalweg_harness::{DEADLINE, say, until, until_async};
 use thalweg_test::history::{Action, Journal, TopicPartition};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::readers::add;
-use super::workers::JOBS;
 use super::{COPIES, PARTITIONS};
 use crate::tiering::bucket::Bucket;
 use crate::tiering::topic::{ENABLE, verify};
@@ -28,6 +27,9 @@ pub const SETTINGS: [&str; 5] = [
     "tiering.memory_bytes_max=4MiB",
     "storage.retention_check_interval_ms=500ms",
 ];
+
+/// Short, because only closed segments leave the disks.
+pub const SEGMENT_MS: &str = "2000";
 
 /// The ranges from which the length of a fault and the time until the next fault are chosen, in milliseconds.
 const FAULT_MS: Range<u64> = 500..3_000;
@@ -88,28 +90,35 @@ pub struct Store {
     bucket: Arc<Bucket>,
     /// The tiered topics that the journal covers.
     topics: [&'static str; 2],
+    /// The other tiered topics.
+    others: Vec<&'static str>,
     counts: Arc<Mutex<Counts>>,
     tasks: JoinSet<()>,
 }
 
 impl Store {
-    /// Switches tiering on for one topic of the writers, for the copies and for the jobs, all of which are in use already.
+    /// Switches tiering on for one topic of the writers, for the copies and for `others`, all of which are in use already.
     pub async fn start(
         bucket: Arc<Bucket>,
         (client, journal): (&Client, &Journal),
-        written: &'static str,
+        (written, others): (&'static str, Vec<&'static str>),
         mut random: Rng,
     ) -> Self {
         // The writers' topic keeps several seconds on the disks, so that flipped bits need a repair.
-        for (topic, local_bytes) in [(written, "128KiB"), (COPIES, "1"), (JOBS, "1")] {
-            let change = AlterTopic::new(topic).set(ENABLE, "true").set("segment.ms", "2s");
+        for &topic in [written, COPIES].iter().chain(&others) {
+            let local_bytes = if topic == written { "128KiB" } else { "1" };
+            let change = AlterTopic::new(topic).set(ENABLE, "true").set("segment.ms", SEGMENT_MS);
             let change = change.set("local.retention.bytes", local_bytes);
             client.admin().alter_topic(change).await.unwrap();
         }
         let (topics, counts, mut tasks) = ([written, COPIES], Arc::default(), JoinSet::new());
         tasks.spawn(fail(Arc::clone(&bucket), Arc::clone(&counts), random.fork()));
         tasks.spawn(read(client.clone(), journal.clone(), topics, Arc::clone(&counts), random));
-        Self { bucket, topics, counts, tasks }
+        Self { bucket, topics, others, counts, tasks }
+    }
+
+    pub fn remote_reads(&self) -> u64 {
+        self.counts.lock().unwrap().remote_reads.values().sum()
     }
 
     /// Waits until each fault has hit a request and each topic was read from the store, repairs the store, and has all objects
@@ -126,8 +135,13 @@ impl Store {
         timeout(DEADLINE, self.tasks.shutdown()).await.unwrap();
         repair(&self.bucket.mock);
         let mut objects = 0;
-        for topic in self.topics.into_iter().chain([JOBS]) {
-            for partition in 0..PARTITIONS {
+        for topic in self.topics.iter().chain(&self.others) {
+            let describe = async || match client.admin().describe_tiers(topic).await {
+                Ok(tiers) if tiers.iter().any(|it| it.local_start.get() > 0) => Ok(tiers),
+                other => Err(other),
+            };
+            let tiers = until_async("records have left the disks", describe).await;
+            for partition in (0..).take(tiers.len()) {
                 objects += verify(&client.admin(), topic, partition).await;
             }
         }

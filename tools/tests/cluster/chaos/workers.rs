@@ -1,7 +1,9 @@
-//! An ordered queue with `read_committed`: a transactional producer sends jobs with keys and delays, and workers accept,
-//! release, reject, return, renew and forget them. `thalweg_test::history::check_queue` judges what the workers have seen.
+//! An ordered queue with `read_committed`: a transactional producer sends jobs with keys, delays and schemas, and workers
+//! accept, release, reject, return, renew and forget them. `thalweg_test::history::check_queue` judges what the workers have seen.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use fastrand::Rng;
@@ -21,11 +23,12 @@ use tokio::time::{Instant, sleep, timeout};
 use super::PARTITIONS;
 use super::copiers::{start_instance, until_stable};
 use super::readers::{catch_up, from_start};
+use super::schemas::{JobDecoder, JobEncoder};
 
 pub const JOBS: &str = "jobs";
-const LETTERS: &str = "letters";
-const GROUP: &str = "mailers";
-const PRODUCER: &str = "scheduler";
+pub const LETTERS: &str = "letters";
+pub const GROUP: &str = "mailers";
+pub const PRODUCER: &str = "scheduler";
 const WORKERS: usize = 4;
 const ATTEMPTS_MAX: u16 = 3;
 const KEYS: u8 = 64;
@@ -34,6 +37,8 @@ const JOBS_MIN: i64 = 300;
 /// The jobs in a transaction, and the pause after it.
 const TRANSACTION_JOBS: usize = 24;
 const PAUSE: Duration = Duration::from_millis(300);
+/// The transactions between two versions of the schema.
+const VERSION_TRANSACTIONS: u64 = 15;
 /// The time for which a worker waits for jobs, and after a failure.
 const WAIT: Duration = Duration::from_millis(200);
 /// The maximum number of anomalies that are printed.
@@ -82,6 +87,7 @@ pub struct Workers {
     clock: Clock,
     phase: watch::Sender<Phase>,
     producer: JoinHandle<()>,
+    delivered: Arc<AtomicU64>,
     tasks: JoinSet<Vec<Attempt>>,
 }
 
@@ -102,13 +108,22 @@ impl Workers {
             .setting("errors.deadletterqueue.copy.record.enable", "true");
         client.admin().create_queue(queue).await.unwrap();
         let (clock, phase) = (Clock::start(), watch::Sender::new(Phase::Faulty));
-        let producer = tokio::spawn(produce(client.clone(), phase.subscribe(), random.fork()));
-        let mut tasks = JoinSet::new();
+        let register = async || JobEncoder::register(&client.admin(), 0).await;
+        let encoder = until_async("the schema of the jobs is registered", register).await;
+        let producer =
+            tokio::spawn(produce(client.clone(), encoder, phase.subscribe(), random.fork()));
+        let (mut tasks, delivered) = (JoinSet::new(), Arc::default());
         for _ in 0..WORKERS {
             let (queue, phase, random) = (client.queue(GROUP), phase.subscribe(), random.fork());
-            tasks.spawn(Worker { queue, clock, phase, random }.run());
+            let (decoder, delivered) = (JobDecoder::new(client.admin()), Arc::clone(&delivered));
+            tasks.spawn(Worker { queue, decoder, delivered, clock, phase, random }.run());
         }
-        Self { clock, phase, producer, tasks }
+        Self { clock, phase, producer, delivered, tasks }
+    }
+
+    /// The number of deliveries that the workers have decoded so far.
+    pub fn delivered(&self) -> u64 {
+        self.delivered.load(Ordering::Relaxed)
     }
 
     /// Waits until every job is finished. Fails if the history has an anomaly, or proves nothing.
@@ -160,8 +175,7 @@ async fn stored(client: &Client, clock: Clock) -> QueueHistory {
     let at = |job: &ConsumedRecord| position(job.partition.get(), job.offset.get());
     let committed = read(client, JOBS, Isolation::ReadCommitted).await;
     let committed: BTreeSet<_> = committed.iter().map(at).collect();
-    for job in read(client, JOBS, Isolation::ReadUncommitted).await {
-        let id = RecordId::of(job.value.as_deref());
+    for (job, id) in decode_all(client).await {
         let mut record = QueuedRecord::new(at(&job), id, job.key.as_deref());
         record.due = header(&job, DELIVER_AT_HEADER).map_or(Duration::ZERO, |ms| clock.at_most(ms));
         if !committed.contains(&record.at) {
@@ -175,6 +189,16 @@ async fn stored(client: &Client, clock: Clock) -> QueueHistory {
         history.dead_letters.push(DeadLetter::new(at, clock.at_most(letter.timestamp.get())));
     }
     history
+}
+
+/// Reads all jobs, also aborted jobs, and decodes them with the cluster's registry.
+pub async fn decode_all(client: &Client) -> Vec<(ConsumedRecord, RecordId)> {
+    let (mut decoder, mut jobs) = (JobDecoder::new(client.admin()), Vec::new());
+    for job in read(client, JOBS, Isolation::ReadUncommitted).await {
+        let id = decoder.identify(job.value.as_deref().unwrap()).await;
+        jobs.push((job, id));
+    }
+    jobs
 }
 
 async fn read(client: &Client, topic: &str, isolation: Isolation) -> Vec<ConsumedRecord> {
@@ -195,14 +219,22 @@ const fn position(partition: i32, offset: i64) -> RecordAt {
 }
 
 /// Sends transactions until the faults end. After a failure a new instance continues.
-async fn produce(client: Client, phase: watch::Receiver<Phase>, mut random: Rng) {
+async fn produce(
+    client: Client,
+    mut encoder: JobEncoder,
+    phase: watch::Receiver<Phase>,
+    mut random: Rng,
+) {
     let mut last = RecordId { producer: 0, number: 0 };
     let mut producer = start_instance(&client, PRODUCER).await;
     for number in 0_u64.. {
         if *phase.borrow() != Phase::Faulty {
             return;
         }
-        if send(&mut producer, number % 5 == 1, &mut last, &mut random).await.is_err() {
+        if number % VERSION_TRANSACTIONS == 2 {
+            encoder = JobEncoder::register(&client.admin(), number).await.unwrap_or(encoder);
+        }
+        if send(&mut producer, &encoder, number % 5 == 1, &mut last, &mut random).await.is_err() {
             producer = start_instance(&client, PRODUCER).await;
         }
         sleep(PAUSE).await;
@@ -211,6 +243,7 @@ async fn produce(client: Client, phase: watch::Receiver<Phase>, mut random: Rng)
 
 async fn send(
     producer: &mut TransactionalProducer,
+    encoder: &JobEncoder,
     aborts: bool,
     last: &mut RecordId,
     random: &mut Rng,
@@ -218,7 +251,7 @@ async fn send(
     let mut transaction = producer.begin().await?;
     for _ in 0..TRANSACTION_JOBS {
         last.number += 1;
-        let (key, value) = ([random.u8(..KEYS)], last.value(0..100));
+        let (key, value) = ([random.u8(..KEYS)], encoder.encode(*last));
         let due = (wall_ms() + random.i64(0..1_000)).to_string();
         let record = Record::to(JOBS).value(&value);
         let record = match last.number % 20 {
@@ -237,6 +270,8 @@ async fn send(
 
 struct Worker {
     queue: Queue,
+    decoder: JobDecoder,
+    delivered: Arc<AtomicU64>,
     clock: Clock,
     phase: watch::Receiver<Phase>,
     random: Rng,
@@ -261,7 +296,8 @@ impl Worker {
         let (now, mut attempts, mut sent) = (self.clock.now(), Vec::new(), Vec::new());
         for Delivery { record, receipt, lock, .. } in deliveries {
             let at = position(receipt.partition.get(), receipt.offset.get());
-            let id = RecordId::of(record.value.as_deref());
+            let id = self.decoder.identify(record.value.as_deref().unwrap()).await;
+            self.delivered.fetch_add(1, Ordering::Relaxed);
             let mut attempt = Attempt::new(at, id, receipt.attempt, requested, now);
             attempt.lock(requested, *lock);
             if let Some((verdict, delay)) = self.decide() {

@@ -16,12 +16,13 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::partitions;
 use super::progress::Progress;
+use super::visitors::is_refusal;
 use crate::load::CODECS;
 
 const PRODUCERS: u32 = 4;
 
 /// The interval at which each producer sends a record to every partition. All together send 960 records per second.
-const PAUSE: Duration = Duration::from_millis(25);
+pub const PAUSE: Duration = Duration::from_millis(25);
 
 /// The delivery timeout of the impatient producers, shorter than most faults.
 const IMPATIENCE: Duration = Duration::from_millis(700);
@@ -56,9 +57,15 @@ pub struct Writers {
 
 impl Writers {
     pub async fn start(client: &Client, journal: &Journal) -> Self {
+        Self::start_with([client, client], PAUSE, journal).await
+    }
+
+    /// Each client gets a patient and an impatient producer, which send at this interval.
+    pub async fn start_with(clients: [&Client; 2], pause: Duration, journal: &Journal) -> Self {
         let (sent, progress) = (Arc::new(Sent::default()), Arc::new(Progress::new()));
         let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
         for (number, compression) in (0..PRODUCERS).zip(CODECS) {
+            let client = clients[usize::from(number >= PRODUCERS / 2)];
             let builder = client.producer().compression(compression);
             let builder = match number % 2 {
                 0 => builder,
@@ -71,9 +78,13 @@ impl Writers {
                 sent: Arc::clone(&sent),
                 progress: Arc::clone(&progress),
             };
-            tasks.spawn(writer.write(producer, stop.subscribe()));
+            tasks.spawn(writer.write(producer, pause, stop.subscribe()));
         }
         Self { sent, progress, journal: journal.clone(), stop, tasks }
+    }
+
+    pub fn acknowledged(&self) -> u64 {
+        self.sent.acknowledged.load(Ordering::Relaxed)
     }
 
     /// Begins to measure the time without writes anew.
@@ -121,8 +132,8 @@ struct Writer {
 }
 
 impl Writer {
-    async fn write(self, producer: Producer, stop: watch::Receiver<bool>) {
-        let mut ticks = interval(PAUSE);
+    async fn write(self, producer: Producer, pause: Duration, stop: watch::Receiver<bool>) {
+        let mut ticks = interval(pause);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut waiting, mut number) = (FuturesUnordered::new(), 0);
         while !*stop.borrow() {
@@ -160,6 +171,12 @@ impl Writer {
         start: Duration,
         result: Result<Delivered, SendError>,
     ) {
+        if let Err(error) = &result
+            && is_refusal(error.code())
+        {
+            self.journal
+                .add_trouble(format!("producer {} has lost its rights: {error}", self.number));
+        }
         let (count, outcome) = match result {
             Ok(at) => {
                 let offset = (at.offset != Offset::NONE).then(|| at.offset.get());

@@ -2,14 +2,14 @@
 //! certificates and a new password for the admin. Producers run all the time, and fail the test if a send fails.
 
 use std::fs;
-use std::path::PathBuf;
 
 use serde_json::Value;
-use thalweg_client::{Admin, Client, Tls};
+use thalweg_client::{Admin, Client};
 use thalweg_harness::{Ran, run, thalweg, until};
 
 use super::{UPGRADE, old_program};
 use crate::brokers::{BROKERS, Cluster, in_sync, lead, voters};
+use crate::keys::Keys;
 use crate::load::{COMPACTED, Load, TOPICS, create_topics};
 use crate::readers::{GROUP, Readers};
 use crate::stored::check;
@@ -18,24 +18,17 @@ use crate::stored::check;
 const OPEN_TOPICS: [&str; 1] = [COMPACTED];
 const SECURED_TOPICS: [&str; 2] = ["synced", "replicated"];
 
-/// A cluster with the files of `thalweg security init --migrate`. All brokers have one host, and so one folder.
+/// A cluster with the files of `thalweg security init --migrate`.
 struct Migration {
     cluster: Cluster,
-    keys: PathBuf,
+    keys: Keys,
 }
 
 impl Migration {
     fn begin(mut cluster: Cluster) -> Self {
-        let keys = cluster.folder().join("keys");
-        let mut init = thalweg();
-        init.env("XDG_CONFIG_HOME", cluster.folder()).args(["security", "init"]).arg(&keys);
-        run(init.args(["--hosts", "127.0.0.1", "--migrate"]), b"").good();
-        cluster.configure(keys.join("127.0.0.1/broker.toml"));
+        let keys = Keys::init(&["--migrate"]);
+        cluster.configure(keys.file_of_brokers("broker.toml"));
         Self { cluster, keys }
-    }
-
-    fn file_of_brokers(&self, name: &str) -> PathBuf {
-        self.keys.join("127.0.0.1").join(name)
     }
 
     /// Restarts one broker after the other with this build and the current configuration.
@@ -53,7 +46,7 @@ impl Migration {
     }
 
     fn enforce(&self) {
-        let file = self.file_of_brokers("broker.toml");
+        let file = self.keys.file_of_brokers("broker.toml");
         let text = fs::read_to_string(&file).unwrap();
         let text =
             text.replace("\"optional\"", "\"required\"").replace("\"report\"", "\"enforce\"");
@@ -62,20 +55,13 @@ impl Migration {
     }
 
     fn as_admin(&self, args: &[&str]) -> Ran {
-        let (ca, password) = (self.keys.join("ca.pem"), self.file_of_brokers("admin.password"));
-        let files =
-            ["--ca-file", ca.to_str().unwrap(), "--password-file", password.to_str().unwrap()];
-        self.cluster.run(&[args, &files, &["--user", "admin"]].concat())
-    }
-
-    fn client(&self, user: &str, password: &str) -> Client {
-        let tls = Tls::new().ca_file(self.keys.join("ca.pem"));
-        let builder = Client::builder().bootstrap(self.cluster.addresses());
-        builder.tls(tls).password(user, password.trim()).build().unwrap()
+        let mut command = self.cluster.command(args);
+        self.keys.log_in(&mut command);
+        run(&mut command, b"")
     }
 
     fn admin(&self) -> Client {
-        self.client("admin", &fs::read_to_string(self.file_of_brokers("admin.password")).unwrap())
+        self.keys.admin(&self.cluster.addresses())
     }
 
     fn add_application(&self) -> Client {
@@ -83,7 +69,8 @@ impl Migration {
         let add =
             ["user", "add", "application", "--group", GROUP, "--output", "json", "--timeout", "1m"];
         let added = self.as_admin(&[&add[..], &roles].concat()).good().json();
-        self.client("application", added["password"].as_str().unwrap())
+        let client = self.keys.client(&self.cluster.addresses());
+        client.password("application", added["password"].as_str().unwrap()).build().unwrap()
     }
 
     /// A field of `thalweg security status` for each broker, or null where there is no answer.
@@ -106,7 +93,7 @@ impl Migration {
         let expiry = "/listeners/0/certificate_expires_at";
         let before = self.status_until(expiry, |at| !at.is_null()).await;
         let mut renew = thalweg();
-        renew.args(["security", "cert"]).arg(&self.keys).args(["--renew", "--days", "100"]);
+        renew.args(["security", "cert"]).arg(self.keys.folder()).args(["--renew", "--days", "100"]);
         run(&mut renew, b"").good();
         self.status_until(expiry, |at| !at.is_null() && *at != before).await;
     }
@@ -144,7 +131,8 @@ async fn cluster_is_secured_under_load() {
     migration.cluster.run(&["topic", "list"]).failed(1, &["--ca-file"]);
 
     migration.renew_certificates().await;
-    fs::write(migration.file_of_brokers("admin.password"), "a password for a lost one\n").unwrap();
+    fs::write(migration.keys.file_of_brokers("admin.password"), "a password for a lost one\n")
+        .unwrap();
     migration.status_until("/caller", |caller| !caller.is_null()).await;
     // Brokers and clients open new connections, and so check the new certificates.
     let admin = migration.admin();

@@ -1,0 +1,184 @@
+//! Restores a backup, and compares the restored cluster with the original and with the manifest.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde_json::Value;
+use thalweg_client::{
+    Admin, AdminError, Client, ConsumedRecord, Consumer, Isolation, OffsetQuery, StartAt,
+};
+use thalweg_harness::{DEADLINE, run, thalweg};
+use tokio::time::timeout;
+
+use crate::brokers::all_topics;
+
+/// The offsets of a partition before a run. The backup must have the records below them.
+#[derive(Clone, Copy, Debug)]
+struct Floor {
+    last_stable: i64,
+    high_watermark: i64,
+}
+
+/// The floors by topic, in the order of the partitions.
+#[derive(Clone, Debug)]
+pub struct Floors(BTreeMap<String, Vec<Floor>>);
+
+impl Floors {
+    /// Call this before a run.
+    pub async fn ask(admin: &Admin) -> Result<Self, AdminError> {
+        let mut floors = BTreeMap::new();
+        for topic in all_topics(admin).await? {
+            let name = topic.name.clone();
+            let partitions: Vec<_> = topic.partitions.iter().map(|it| it.partition).collect();
+            let stable = admin.last_stable_offsets(&name, &partitions).await?;
+            let ends = admin.list_offsets(&name, OffsetQuery::Latest).await?;
+            let both = stable.iter().zip(&ends).map(|(stable, end)| Floor {
+                last_stable: stable.get(),
+                high_watermark: end.offset.get(),
+            });
+            floors.insert(name, both.collect());
+        }
+        Ok(Self(floors))
+    }
+}
+
+/// The manifest of a restored backup.
+pub struct Manifest(pub Value);
+
+/// Writes a data folder, with these further options.
+pub fn restore(backup: &Path, data: &Path, options: &[&str]) -> Manifest {
+    let mut restore = thalweg();
+    restore.args(["backup", "restore"]).arg(backup).arg("--data-dir").arg(data).args(options);
+    run(&mut restore, b"").good();
+    let text = std::fs::read(backup.join("manifest.json")).unwrap();
+    Manifest(serde_json::from_slice::<Value>(&text).unwrap()["backup"].take())
+}
+
+impl Manifest {
+    fn topic(&self, name: &str) -> &Value {
+        let found = self.0["topics"].as_array().unwrap().iter().find(|it| it["name"] == name);
+        found.unwrap_or_else(|| panic!("the backup lacks topic {name}"))
+    }
+
+    pub fn log_end(&self, topic: &str, partition: i32) -> i64 {
+        let index = usize::try_from(partition).unwrap();
+        self.topic(topic)["partitions"][index]["log_end"].as_i64().unwrap()
+    }
+
+    /// Checks that the copy has the original's records up to the ends in the manifest, and that no end is below its floor. In
+    /// the `transactional` topics, it also shows the transactions that were committed before the run, and no aborted
+    /// transaction. Returns the number of equal records.
+    pub async fn check_records(
+        &self,
+        floors: &Floors,
+        clusters: Clusters<'_>,
+        transactional: &[&str],
+    ) -> u64 {
+        assert_eq!(self.0["topics"].as_array().unwrap().len(), floors.0.len(), "{floors:?}");
+        let mut equal = 0;
+        for (topic, floors) in &floors.0 {
+            let is_compacted = self.topic(topic)["settings"]["cleanup.policy"] == "compact";
+            for (partition, floor) in (0..).zip(floors) {
+                let end = self.log_end(topic, partition);
+                assert!(
+                    end >= floor.high_watermark,
+                    "{topic}:{partition} ends at {end}: {floor:?}"
+                );
+                let log = Log { clusters, topic, partition, end, is_compacted };
+                equal += log.compare(Isolation::ReadUncommitted, end).await;
+                if transactional.contains(&topic.as_str()) {
+                    log.compare(Isolation::ReadCommitted, floor.last_stable).await;
+                }
+            }
+        }
+        equal
+    }
+
+    /// Checks that the copy has these groups and queues with the offsets of the manifest, none of which skips a record.
+    pub async fn check_offsets(&self, copy: &Admin, groups: &[&str]) {
+        for name in groups {
+            let group = self.0["groups"].as_array().unwrap().iter().find(|it| it["name"] == *name);
+            let group = group.unwrap_or_else(|| panic!("the backup lacks group {name}"));
+            let named = group["offsets"].as_array().unwrap();
+            let restored = copy.group_offsets(name).await.unwrap();
+            assert_eq!(restored.len(), named.len(), "{restored:?}: {group}");
+            assert!(restored.iter().any(|it| it.offset.get() > 0), "vacuous: {group}");
+            for it in restored {
+                let (topic, partition) = (it.topic.as_str(), it.partition.get());
+                let is_same = |it: &&Value| it["topic"] == topic && it["partition"] == partition;
+                assert_eq!(
+                    named.iter().find(is_same).unwrap()["offset"],
+                    it.offset.get(),
+                    "{group}"
+                );
+                assert!(it.offset.get() <= self.log_end(topic, partition), "{name}: {it:?}");
+            }
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+pub struct Clusters<'a> {
+    pub copy: &'a Client,
+    pub original: &'a Client,
+}
+
+/// A partition in both clusters.
+struct Log<'a> {
+    clusters: Clusters<'a>,
+    topic: &'a str,
+    partition: i32,
+    /// The end in the backup.
+    end: i64,
+    /// Each cluster compacts at its own times, so either may lack a record.
+    is_compacted: bool,
+}
+
+impl Log<'_> {
+    /// The copy must have only records of the original, and all records below `complete_end`. Returns the number of equal
+    /// records.
+    async fn compare(&self, isolation: Isolation, complete_end: i64) -> u64 {
+        let Self { topic, partition, is_compacted, .. } = *self;
+        let open = async |client: &Client| {
+            let consumer = client.consumer().assign([(topic, partition, StartAt::Earliest)]);
+            consumer.isolation(isolation).stop_at_end().build().await.unwrap()
+        };
+        let (mut copy, mut original) =
+            (open(self.clusters.copy).await, open(self.clusters.original).await);
+        let (mut ours, mut theirs, mut equal) =
+            (next(&mut copy).await, next(&mut original).await, 0);
+        let at = format!("{topic}:{partition} with {isolation:?}");
+        while ours.is_some() || offset(theirs.as_ref()) < complete_end {
+            let (our_offset, their_offset) = (offset(ours.as_ref()), offset(theirs.as_ref()));
+            assert!(ours.is_none() || our_offset < self.end, "{at}: {ours:?} is beyond the end");
+            match our_offset.cmp(&their_offset) {
+                Ordering::Less => assert!(is_compacted, "{at}: only the copy has {ours:?}"),
+                Ordering::Greater => {
+                    let may_lack = is_compacted || their_offset >= complete_end;
+                    assert!(may_lack, "{at}: the copy lacks {theirs:?}");
+                }
+                Ordering::Equal => {
+                    assert_eq!(ours, theirs, "{at}");
+                    equal += 1;
+                }
+            }
+            if our_offset <= their_offset {
+                ours = next(&mut copy).await;
+            }
+            if their_offset <= our_offset {
+                theirs = next(&mut original).await;
+            }
+        }
+        equal
+    }
+}
+
+async fn next(consumer: &mut Consumer) -> Option<ConsumedRecord> {
+    timeout(DEADLINE, consumer.next()).await.unwrap().map(Result::unwrap)
+}
+
+/// The end of a log comes after all records.
+fn offset(record: Option<&ConsumedRecord>) -> i64 {
+    record.map_or(i64::MAX, |it| it.offset.get())
+}
