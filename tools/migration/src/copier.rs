@@ -79,6 +79,9 @@ impl Copier {
         let reporter = Arc::new(Mutex::new(Reporter::new(Arc::clone(&context))));
         if context.promoting.is_none() {
             inventory.check_schemas(&context.options.scope)?;
+            for warning in context.options.scope.unmatched(&inventory.sources) {
+                context.notes.warn(&warning);
+            }
             if adds_access(&inventory, &context.options) {
                 access =
                     AccessRound::start(&context).await?.filter(|_| context.options.follows_access);

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
 use thalweg_protocol::TimestampMs;
+use tokio::time::Instant;
 
 /// Shorter trouble, such as an election, is not mentioned.
 const PATIENCE_MS: i64 = 3_000;
@@ -15,6 +17,9 @@ const REPEAT_MS: i64 = 60_000;
 const CALM_MS: i64 = 45_000;
 /// The most warnings that are remembered. After that, they may be printed again.
 const WARNINGS_MAX: usize = 100_000;
+/// The shortest time before a message about a wait, for a new reason and for a known reason.
+const NEW_REASON_PAUSE: Duration = Duration::from_secs(1);
+const KNOWN_REASON_PAUSE: Duration = Duration::from_secs(15);
 
 /// Passes lines to a function that prints them. Cheap to clone.
 #[derive(Clone)]
@@ -67,6 +72,55 @@ impl Notes {
         if now >= trouble.due_at {
             trouble.due_at = now.plus(REPEAT_MS);
             self.note(&format!("still trying to {subject}: {cause}"));
+        }
+    }
+}
+
+/// Chooses the reasons of a wait that are printed. With a running producer, the reason changes many
+/// times a second, but mostly in its numbers.
+pub(crate) struct WaitNotes {
+    /// The printed reasons without their numbers. At most one reason is added in a second.
+    known: BTreeSet<String>,
+    printed_at: Instant,
+}
+
+impl WaitNotes {
+    pub(crate) const fn new(now: Instant) -> Self {
+        Self { known: BTreeSet::new(), printed_at: now }
+    }
+
+    /// Whether to print this reason now.
+    pub(crate) fn admit(&mut self, reason: &str, now: Instant) -> bool {
+        let words = reason.split(' ').filter(|it| !it.starts_with(|it: char| it.is_ascii_digit()));
+        let kind: String = words.collect();
+        let pause = if self.known.contains(&kind) { KNOWN_REASON_PAUSE } else { NEW_REASON_PAUSE };
+        let is_due = now >= self.printed_at + pause;
+        if is_due {
+            self.known.insert(kind);
+            self.printed_at = now;
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reason_with_other_numbers_is_repeated_rarely() {
+        let start = Instant::now();
+        let mut notes = WaitNotes::new(start);
+        for (seconds, reason, is_printed) in [
+            (0, "partition 0 of topic a1 is 5 records behind", false),
+            (1, "partition 0 of topic a1 is 5 records behind", true),
+            (2, "partition 1 of topic a1 is 1,200 records behind", false),
+            (3, "partition 1 of topic a2 is 7 records behind", true),
+            (17, "partition 2 of topic a1 is 9 records behind", false),
+            (18, "partition 2 of topic a1 is 9 records behind", true),
+        ] {
+            let now = start + Duration::from_secs(seconds);
+            assert_eq!(notes.admit(reason, now), is_printed, "after {seconds} s");
         }
     }
 }

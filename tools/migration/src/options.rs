@@ -1,6 +1,9 @@
 //! The choices of the user about what is copied.
 
+use std::collections::BTreeMap;
+
 use regex::Regex;
+use thalweg_operations::values;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 /// Topics that begin like this belong to the source's own machinery.
@@ -8,12 +11,15 @@ const INTERNAL_PREFIXES: [&str; 3] = ["__", "_confluent", "_redpanda"];
 
 /// A regular expression that must match the whole name of a topic.
 #[derive(Clone, Debug)]
-pub struct NamePattern(Regex);
+pub struct NamePattern {
+    text: String,
+    whole: Regex,
+}
 
 impl NamePattern {
     pub fn parse(text: &str) -> Result<Self, String> {
         let whole = Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$")));
-        whole.map(Self).map_err(|error| {
+        whole.map(|whole| Self { text: text.to_owned(), whole }).map_err(|error| {
             format!("expected a regular expression such as orders or 'shop-.*': {error}")
         })
     }
@@ -35,10 +41,23 @@ pub struct Scope {
 impl Scope {
     /// Only an exclusion leaves out the schemas, because the records of any topic may need them.
     pub(crate) fn has_topic(&self, name: &str) -> bool {
-        let matches = |patterns: &[NamePattern]| patterns.iter().any(|it| it.0.is_match(name));
+        let matches = |patterns: &[NamePattern]| patterns.iter().any(|it| it.whole.is_match(name));
         let is_named = self.topics.is_empty() || name == SCHEMAS_TOPIC || matches(&self.topics);
         let is_internal = INTERNAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
         is_named && !is_internal && !matches(&self.excluded)
+    }
+
+    /// A warning for each pattern that selects none of the source's `topics`.
+    pub(crate) fn unmatched<T>(&self, topics: &BTreeMap<String, T>) -> Vec<String> {
+        let is_unmatched = |it: &&NamePattern| !topics.keys().any(|name| it.whole.is_match(name));
+        let warning = |it: &NamePattern| {
+            format!(
+                "--topic {} matches no topic of the source so far; a pattern must match the whole \
+                 name, as 'shop-.*' does",
+                values::shell_word(&it.text)
+            )
+        };
+        self.topics.iter().filter(is_unmatched).map(warning).collect()
     }
 }
 

@@ -64,7 +64,9 @@ pub async fn preview(
 ) -> Result<Preview, Failure> {
     let inventory = Inventory::take(admin, source).await?;
     inventory.check_schemas(&options.scope)?;
-    let preview = Preview { source: source.cluster_id().to_owned(), ..Preview::default() };
+    let warnings = options.scope.unmatched(&inventory.sources);
+    let preview =
+        Preview { source: source.cluster_id().to_owned(), warnings, ..Preview::default() };
     let mut planning = Planning { admin, source, options, preview, needed_bytes: 0 };
     for (name, action) in inventory.actions(&options.scope) {
         let mut row = TopicPreview { action: "leave", topic: name, ..TopicPreview::default() };

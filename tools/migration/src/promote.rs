@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
-use thalweg_client::{Admin, PartitionIndex};
+use thalweg_client::{Admin, ErrorCode, PartitionIndex};
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::migration::{self, MirrorStatus};
@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::copier::Copier;
 use crate::inventory::{Origin, Role};
 use crate::mirrors::missing_beginning;
-use crate::notes::Notes;
+use crate::notes::{Notes, WaitNotes};
 use crate::options::CopyOptions;
 use crate::plan::{Obstacle, Promotion, PromotionStep, Readiness};
 use crate::rounds::{Demand, GroupCopy, forget_reports, has_grown};
@@ -25,9 +25,8 @@ use crate::source::{Boundary, Source};
 const LOOK: Duration = Duration::from_millis(100);
 /// The pause after a round for the groups that has failed.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
-/// The shortest time between two messages about the wait.
-const NOTE_PAUSE: Duration = Duration::from_secs(1);
 
+const STATUS_HINT: &str = "hint: `thalweg migrate status` lists the mirrors";
 const SEAL_WARNING: &str = "partitions that had idempotent producers now end with a control \
     record; the Reader of kafka-go returns it as a message, as it does the markers of transactions";
 
@@ -65,11 +64,18 @@ pub async fn choose_mirrors(
                     "topic {name} is a mirror of cluster {cluster}, and --from names another"
                 )));
             }
-            None if Role::of(&admin.describe_topic_metadata(name).await?) == Role::Own => {
-                let hint = "hint: `thalweg migrate status` lists the mirrors";
-                return Err(conflict(format!("topic {name} is no mirror\n  {hint}")));
-            }
-            None => notes.note(&format!("topic {name} is promoted already")),
+            None => match admin.describe_topic_metadata(name).await {
+                Ok(topic) if Role::of(&topic) == Role::Own => {
+                    return Err(conflict(format!("topic {name} is no mirror\n  {STATUS_HINT}")));
+                }
+                Ok(_) => notes.note(&format!("topic {name} is promoted already")),
+                // The usual hint would have the user create a topic, which no copier could fill.
+                Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => {
+                    let text = format!("there is no mirror {name:?}\n  {STATUS_HINT}");
+                    return Err(Failure::new(FailureKind::NotFound, text));
+                }
+                Err(error) => return Err(error.into()),
+            },
         }
     }
     let (chosen, others): (Vec<_>, Vec<_>) = all
@@ -112,8 +118,7 @@ pub async fn promote(
         topics: &topics,
         excluded_groups,
         reason,
-        noted: String::new(),
-        noted_at: Instant::now(),
+        noted: WaitNotes::new(Instant::now()),
     };
     let Ok(ready) = timeout(wait, copier.guard(waiting.until_ready())).await else {
         return Err(Failure::failed(format!(
@@ -172,9 +177,7 @@ struct Waiting<'a> {
     excluded_groups: &'a [String],
     /// The last reason for waiting.
     reason: String,
-    /// The last reason that was printed.
-    noted: String,
-    noted_at: Instant,
+    noted: WaitNotes,
 }
 
 struct Ready {
@@ -225,9 +228,8 @@ impl Waiting<'_> {
     }
 
     async fn wait(&mut self, reason: String, pause: Duration) {
-        if self.noted != reason && self.noted_at.elapsed() >= NOTE_PAUSE {
+        if self.noted.admit(&reason, Instant::now()) {
             self.copier.context().notes.note(&format!("waiting: {reason}"));
-            (self.noted_at, self.noted) = (Instant::now(), reason.clone());
         }
         self.reason = reason;
         sleep(pause).await;

@@ -136,7 +136,7 @@ impl Diagnosed {
             ),
             Status::AtSource => Some(
                 "Its lag is that of the last copied offsets. To move it, stop its consumers, run `thalweg migrate --once`, and \
-                 start them here.",
+                 start them here. If its topics are promoted, it has its last offsets already: start its consumers here.",
             ),
             Status::Retrying => Some(
                 "Workers have released them or let their locks expire, or producers have delayed them. The queue delivers \
@@ -289,7 +289,7 @@ fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String
             format!("Partition {name} waits for {transaction}")
         }
         Status::StuckPartition => format!("Partition {name} is stuck"),
-        Status::AtSource => format!("The {noun} runs at the source, and its offsets are copied"),
+        Status::AtSource => format!("The {noun} has not run here yet, and has the source's offsets"),
         Status::KeepingUp if group.group == PROGRESS_GROUP => {
             "The copiers of mirrors report their progress in this group".to_owned()
         }

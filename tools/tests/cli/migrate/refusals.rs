@@ -19,6 +19,18 @@ fn bad_options_name_the_next_step() {
     run(target, "topic create own").good();
     run(target, "migrate status own").failed(1, &["no mirror"]);
     run(target, "migrate promote own --force --yes").failed(1, &["no mirror"]);
+    run(target, "migrate promote owl --force --yes").failed(1, &["no mirror", "migrate status"]);
+}
+
+#[test]
+fn pattern_without_a_topic_is_named() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1").good();
+    for mode in ["--dry-run", "--once"] {
+        let notes = pair.migrate(&format!("{mode} --topic order --topic order.")).good().stderr;
+        assert!(notes.contains("--topic order matches no topic"), "{notes}");
+        assert_eq!(notes.matches("matches no topic").count(), 1, "{notes}");
+    }
 }
 
 #[test]
