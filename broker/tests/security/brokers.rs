@@ -299,6 +299,9 @@ async fn required_and_off_refuse_each_other() {
         cluster.start_with(1, with_tls(&keys, cluster.config(1), first));
         let error = start(with_tls(&keys, cluster.config(2), second)).err().unwrap();
         assert!(error.to_string().contains("tls.mode = \"optional\""), "{error}");
+        if second == TlsMode::Required {
+            assert!(error.to_string().contains("security init --migrate"), "{error}");
+        }
     }
 }
 

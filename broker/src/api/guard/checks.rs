@@ -76,7 +76,7 @@ impl<'a> Guard<'a> {
     fn require_security(&self) -> Result<(), Failure> {
         if self.services.config.access.mode() == AccessMode::Open {
             let message = "this broker has no users, ACLs or quotas, because access.mode is open; \
-                `thalweg security init` sets up security";
+                `thalweg security init --migrate` begins to secure a running cluster";
             return Err(Failure::new(ErrorCode::SecurityDisabled, message));
         }
         Ok(())

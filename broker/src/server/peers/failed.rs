@@ -81,7 +81,8 @@ const fn tls_advice(cause: Cause) -> &'static str {
     match cause {
         Cause::Closed => "; it is restarting, or its release has no TLS",
         Cause::NotTls => {
-            "; while some brokers have no certificate, the others need tls.mode = \"optional\""
+            "; while some brokers have no certificate, the others need tls.mode = \"optional\"; \
+             `thalweg security init --migrate` writes the settings that secure a running cluster"
         }
         Cause::UnknownIssuer => "; tls.ca_file must have the CA of every broker",
         Cause::WrongName => {

@@ -14,6 +14,11 @@ use crate::values;
 /// Maximum number of partitions or topics that a message names; it counts the others.
 const NAMED_MAX: usize = 10;
 
+/// A broker loses its contact within seconds after the loss of the majority.
+const STILL_IN_CONTACT: &str = "But a broker that answers still has contact with a controller. If that lasts, the cluster \
+    has its majority, and only this command fails to reach the other brokers: check their addresses, and whether they \
+    accept its TLS and login.\n";
+
 /// Details of problems that the cluster's description does not contain.
 #[derive(Clone, Debug, Default)]
 pub struct Trouble {
@@ -87,8 +92,9 @@ impl Trouble {
         } else {
             "answers, but cannot change anything"
         };
+        let doubt = if cluster.is_current { STILL_IN_CONTACT } else { "" };
         Some(format!(
-            "NO MAJORITY: {voters}. The controller, broker {}, {controller}.\n\
+            "NO MAJORITY: {voters}. The controller, broker {}, {controller}.\n{doubt}\
              Elections, groups and changes of topics wait, and so do writes with acks=all where a broker that is down is in \
              sync. Committed records can be read where the leader runs (`thalweg consume` with --follow or --count). \
              The states below are the last known ones.\n  \
@@ -287,6 +293,18 @@ mod tests {
         assert!(headline(&[3], &[1, 2]).unwrap().contains("broker 1, is among them"));
         assert!(headline(&[2, 3], &[1]).unwrap().starts_with("controller 1 DOES NOT ANSWER"));
         assert!(headline(&[], &[1]).unwrap().starts_with("controller 1 DOES NOT ANSWER"));
+    }
+
+    #[test]
+    fn contact_with_a_controller_questions_the_lost_majority() {
+        let silent = vec![BrokerId::new(1), BrokerId::new(2)];
+        let voters = VoterAttendance { answering: vec![BrokerId::new(3)], silent: silent.clone() };
+        let trouble = Trouble { silent, voters, ..Trouble::default() };
+        for is_current in [true, false] {
+            let cluster = ClusterDescription { is_current, ..cluster(["online"; 3]) };
+            let headline = trouble.headline(&cluster).unwrap();
+            assert_eq!(headline.contains("only this command fails"), is_current, "{headline}");
+        }
     }
 
     #[test]

@@ -83,6 +83,7 @@ fn mistakes_name_the_option_that_fixes_them() {
 
     let folder = tempfile::tempdir().unwrap();
     let open = Broker::start(&folder.path().join("data"));
+    open.run(&["user", "list"]).failed(1, &["`thalweg security init --migrate`"]);
     let list = format!("topic list --broker {}", open.address);
     fails(
         &secured,
