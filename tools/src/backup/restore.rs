@@ -123,8 +123,10 @@ impl RestoreArgs {
         let is_secured = access.user_count() + access.acl_count() > 0;
         let result = format!(
             "restored as the new cluster {cluster}\n\n\
-             Start its broker without `join` and `cluster_id`, at an address that the original does not use{}:\n  \
-             thalweg serve --data-dir {} --listen HOST:PORT",
+             Start its broker without `join` and `cluster_id`{}:\n  \
+             thalweg serve --data-dir {} --listen HOST:PORT\n\
+             It may take an address of the original only if no broker of another cluster still calls that address.\n\
+             Further brokers start with empty folders and `--join HOST:PORT`.",
             if is_secured { ", and with settings for TLS and `access.mode`" } else { "" },
             shell_word(&self.data_dir.display().to_string())
         );
@@ -147,7 +149,8 @@ fn warn(manifest: &Manifest, store: StoreNeed, console: &mut Console) {
         StoreNeed::Nothing => {}
         StoreNeed::Uploads => console.note(
             "warning: tiered topics keep all records on the disk until the cluster owns a store. Give the broker an empty \
-             prefix as tiering.url; or the original's, and run `thalweg remote attach` before any client writes. For a \
+             prefix as tiering.url; or the original's, and run `thalweg remote attach`, with --take-over only if the \
+             original is gone. Stop the clients until then: the store's records replace those that they write. For a \
              cluster without a store, restore with --without-tiering",
         ),
         StoreNeed::OlderRecords => console.note(

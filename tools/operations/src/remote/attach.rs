@@ -14,6 +14,10 @@ use crate::{Failure, values};
 const SCHEMAS_WARNING: &str = "this cluster has no topic _schemas, and the store has no schemas. If the records of these \
     topics have schemas, first restore or import them: an empty registry gives their ids to other schemas";
 
+/// The metadata cannot tell which records differ, so the ranges of a restored cluster cover all its records.
+const REPLACED_NOTE: &str = "Only records that the catalog lacks can be lost, such as those that clients have written \
+    since a restore; `thalweg consume --format json` saves them before the store is attached.";
+
 #[derive(Clone, Copy, Debug)]
 pub struct AttachOptions {
     /// Whether the cluster writes to the store afterwards.
@@ -107,6 +111,9 @@ impl Attachment {
             let offsets = offsets_of(&it.topic, it.partition, it.start..it.end);
             format!("This cluster may lose its own records at {offsets}.")
         }));
+        if !self.replaced.is_empty() {
+            effects.push(REPLACED_NOTE.to_owned());
+        }
         effects.push(String::from(if self.take_over {
             "The cluster writes to the store, and deletes objects there. Any other cluster with this store stops its uploads."
         } else {

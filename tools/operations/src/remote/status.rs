@@ -140,7 +140,11 @@ impl StoreStatus {
             }
         }
         if remote.brokers.iter().all(|it| it.state == "idle") {
-            self.notes.push("the brokers check the store as soon as a topic is tiered".to_owned());
+            self.notes.push(
+                "the brokers check the store as soon as a topic is tiered; if it has the topics of a lost cluster, \
+                 `thalweg remote attach --dry-run` names them"
+                    .to_owned(),
+            );
         }
         self.problems.extend(remote.silent.iter().map(|(broker, reason)| {
             format!("broker {broker} does not answer, so its partitions are left out: {reason}")

@@ -69,7 +69,10 @@ fn whole_history_is_restored_without_a_store() {
     assert_eq!(create(&site, "")["without_remote"], json!([]));
     assert_eq!(site.manifest()["format"], 2);
     let restore = site.run("backup restore backup --data-dir copy").good();
-    assert!(restore.stderr.contains("keep all records on the disk"), "{restore:?}");
+    for advice in ["keep all records on the disk", "--take-over", "Stop the clients"] {
+        assert!(restore.stderr.contains(advice), "{restore:?}");
+    }
+    assert!(restore.stdout.contains("empty folders and `--join"), "{restore:?}");
     let copy = Broker::start(&site.path("copy"));
     copy.run_with(&["produce", "events"], b"new\n").good();
     assert_eq!(values(&copy, "events"), "one\ntwo\nthree\nnew\n");

@@ -13,6 +13,7 @@ fn second_cluster_takes_over_only_when_told() {
     store(&original, "one");
     assert!(run(&original, "remote attach").good().stdout.contains("owns the store already"));
 
+    await_status(&second, "`thalweg remote attach --dry-run` names them");
     run(&second, "topic create history").good();
     run(&second, "remote attach --yes").failed(1, &["delete this cluster's topic first"]);
     run(&second, "topic delete history --yes").good();
@@ -39,7 +40,7 @@ fn second_cluster_takes_over_only_when_told() {
     produce(&original, "only on the disk");
     check_fields("remote attach", &json(&original, "remote attach --dry-run"), &[]);
     let warning = "may lose its own records at offset 1 of history:0";
-    run(&original, "remote attach").failed(2, &[warning]);
+    run(&original, "remote attach").failed(2, &[warning, "Only records that the catalog lacks"]);
     let kept = json(&original, "remote attach --ignore-catalog --dry-run");
     assert_eq!((&kept["adopted"], &kept["replaced"]), (&json!(false), &json!([])));
 }
