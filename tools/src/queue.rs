@@ -13,16 +13,20 @@ use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
 
+const IS_GROUP: &str =
+    "A queue is a group: `thalweg group` lists, describes, resets and deletes it.";
+
 /// The subcommands of `thalweg queue`.
 #[derive(Debug, Subcommand)]
-#[command(
-    after_help = "A queue is a group: `thalweg group` lists, describes, resets and deletes it."
-)]
+#[command(after_help = IS_GROUP)]
 pub(crate) enum QueueCommand {
     /// Create a queue and its dead-letter topic, or turn a consumer group without members into a queue
     Create(CreateArgs),
     /// Change the settings of a queue, or add topics; its workers keep running
     Alter(AlterArgs),
+    // Newcomers try `queue list` and `queue describe`, for which clap's error has no advice.
+    #[command(external_subcommand)]
+    Unknown(Vec<String>),
 }
 
 /// Options of `thalweg queue create`.
@@ -110,6 +114,10 @@ impl QueueCommand {
                     let done = queues::alter(&connect.client()?.admin(), &group, &change).await?;
                     show("changed", &done, console)
                 }
+                Self::Unknown(words) => Err(Failure::usage(format!(
+                    "`thalweg queue` has the commands create and alter, and not {:?}\n  hint: {IS_GROUP}",
+                    words.first().map_or("", String::as_str)
+                ))),
             }
         })
     }

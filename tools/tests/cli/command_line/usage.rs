@@ -128,6 +128,11 @@ fn usage_errors_list_valid_values() {
 }
 
 #[test]
+fn unknown_command_for_queues_leads_to_groups() {
+    usage(&["queue", "describe", "mailers"], &["\"describe\"", "`thalweg group` lists, describes"]);
+}
+
+#[test]
 fn unreachable_broker_is_explained() {
     let closed = ClosedPort::reserve();
     let address = &*closed.address;
