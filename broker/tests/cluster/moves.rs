@@ -1,6 +1,7 @@
 //! Moves of replicas: their records, their folders and the throttle, while brokers stop and disks fill up.
 
 mod folders;
+mod neighbours;
 
 use std::path::PathBuf;
 

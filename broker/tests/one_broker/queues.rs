@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use thalweg_broker::base::{Clock, SystemClock};
 use thalweg_client::{
-    Acknowledgement, AdminError, Client, CommitOffset, Compression, DELIVER_AT_HEADER, Delivery,
-    LockReceipt, NewQueue, Queue, Record, Verdict,
+    Acknowledgement, AdminError, AlterTopic, Client, CommitOffset, Compression, DELIVER_AT_HEADER,
+    Delivery, LockReceipt, NewQueue, NewTopic, Queue, Record, Verdict,
 };
 use thalweg_harness::until_async;
-use thalweg_protocol::{ErrorCode, MemberEpoch, Offset, TimestampMs};
+use thalweg_protocol::{ErrorCode, LeaderEpoch, MemberEpoch, Offset, TimestampMs};
 
 use crate::support::{Fixture, create, numbered, publish, read, within};
 
@@ -32,6 +32,13 @@ impl Jobs {
         let queue = settings.iter().fold(queue, |queue, (key, value)| queue.setting(*key, *value));
         within(client.admin().create_queue(queue)).await.unwrap();
         Self { queue: client.queue("mail"), client, fixture }
+    }
+
+    fn restart(&mut self) {
+        self.fixture.stop();
+        self.fixture.restart_with(|config| config.groups.offsets_partitions = 1);
+        self.client = self.fixture.client();
+        self.queue = self.client.queue("mail");
     }
 
     /// The first letter of each value is its key.
@@ -156,6 +163,26 @@ async fn only_committed_records_are_delivered() {
 }
 
 #[tokio::test]
+async fn key_advances_when_compaction_removes_its_failed_record() {
+    let mut jobs = Jobs::start(&[("share.ordering", "key")]).await;
+    let compact = AlterTopic::new("jobs").set("cleanup.policy", "compact");
+    within(jobs.client.admin().alter_topic(compact)).await.unwrap();
+    jobs.send(&["a1", "b1", "a2", "a3"]).await;
+    let receipts = jobs.take(&["a1", "b1"]).await;
+    jobs.decide(&receipts[0], Verdict::Release).await.unwrap();
+    jobs.decide(&receipts[1], Verdict::Accept).await.unwrap();
+    until_async("the log is compacted", async || {
+        let status = jobs.client.admin().compact("jobs", 0).await;
+        status.is_ok_and(|it| it.cleaned_end.get() == 4)
+    })
+    .await;
+    // The leader may still have the removed records in its memory.
+    jobs.restart();
+    jobs.decide(&jobs.take(&["a3"]).await[0], Verdict::Accept).await.unwrap();
+    jobs.await_figures([0; 5]).await;
+}
+
+#[tokio::test]
 async fn compressed_partitions_keep_their_key_order() {
     let jobs = Jobs::start(&[("share.ordering", "key")]).await;
     create(&jobs.client, "more", 3, &[]).await;
@@ -197,10 +224,7 @@ async fn locks_and_receipts_survive_a_restart() {
     jobs.send(&["a", "b", "c"]).await;
     let receipts = jobs.take(&["a", "b", "c"]).await;
     jobs.decide(&receipts[1], Verdict::Accept).await.unwrap();
-    jobs.fixture.stop();
-    jobs.fixture.restart_with(|config| config.groups.offsets_partitions = 1);
-    jobs.client = jobs.fixture.client();
-    jobs.queue = jobs.client.queue("mail");
+    jobs.restart();
     jobs.assert_nothing_is_ready().await;
     let receipt = receipts[0].to_string().parse().unwrap();
     jobs.decide(&receipt, Verdict::Accept).await.unwrap();
@@ -296,6 +320,21 @@ async fn dead_letters_wait_for_their_topic() {
         let found = letter.headers.last(&format!("__dlq.errors.{name}")).flatten();
         assert_eq!(found, Some(value.as_bytes()), "{name}");
     }
+}
+
+#[tokio::test]
+async fn dead_letters_wait_for_the_promotion_of_their_topic() {
+    let jobs = Jobs::start(&[DEAD_LETTERS, COPIES, ("share.ordering", "key")]).await;
+    let mirror = NewTopic::new("dead").partitions(1).mirror_of("source/dead", LeaderEpoch::FIRST);
+    within(jobs.client.admin().create_topic(mirror)).await.unwrap();
+    jobs.send(&["a1", "a2"]).await;
+    jobs.decide(&jobs.take(&["a1"]).await[0], Verdict::Reject).await.unwrap();
+    jobs.await_metric("thalweg_queue_dead_letter_failures_total").await;
+    jobs.await_figures([0, 0, 0, 1, 1]).await;
+
+    within(jobs.client.admin().promote_topics(&["dead"])).await.unwrap().remove(0).unwrap();
+    jobs.take(&["a2"]).await;
+    assert_eq!(read(&jobs.client, "dead", 1).await[0].value.as_deref(), Some(&b"a1"[..]));
 }
 
 #[tokio::test]

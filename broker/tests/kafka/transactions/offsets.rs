@@ -1,5 +1,6 @@
 //! Offsets that are committed in transactions.
 
+use thalweg_client::NewQueue;
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::delete_groups::DeleteGroupsRequest;
@@ -63,6 +64,16 @@ async fn pending_offset_is_unstable() {
     // A new instance aborts the transaction before its init is answered.
     let mut next = Producer::start(&fixture, "p", TV2).await;
     assert_eq!(fetch_stable(&mut next.client, offset_fetch("g")).await, (OK, -1));
+}
+
+/// Such an offset would finish records that no worker has seen.
+#[tokio::test]
+async fn transaction_commits_no_offset_of_a_queue() {
+    let fixture = start().await;
+    fixture.client().admin().create_queue(NewQueue::new("g").topic("t")).await.unwrap();
+    let mut producer = Producer::start(&fixture, "p", TV2).await;
+    let request = producer.offset("g", 5);
+    assert_eq!(producer.commit_offset(&request).await, ErrorCode::UNKNOWN_MEMBER_ID);
 }
 
 #[tokio::test]

@@ -99,3 +99,17 @@ fn user_with_fewer_rights_drops_no_group_and_no_setting() {
     secured.run("user grant billing --read orders --group *").good();
     secured.run_as("billing", create).failed(1, &["would lose the cluster's settings"]);
 }
+
+#[test]
+fn backup_says_that_it_lacks_forbidden_schemas() {
+    let secured = Secured::start();
+    secured.run("topic create orders").good();
+    secured.write("order.avsc", r#""string""#);
+    secured.run("schema add orders-value order.avsc").good();
+    secured.add("billing", "--read orders");
+    let create = "backup create backup --without-users --output json";
+    let ran = secured.run_as("billing", create).good();
+    assert!(ran.stderr.contains("lacks the schemas") && ran.json()["topics"] == 1, "{ran:?}");
+    secured.run("user grant billing --read _schemas").good();
+    assert_eq!(secured.run_as("billing", create).good().json()["topics"], 2);
+}

@@ -9,12 +9,13 @@ mod copier;
 mod disaster;
 mod format;
 mod mirrors;
+mod moves;
 mod queues;
 mod refusals;
 mod resuming;
 mod round_trip;
 mod store;
-mod tiered;
+pub mod tiered;
 
 use std::path::{Path, PathBuf};
 

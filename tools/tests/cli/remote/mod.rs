@@ -4,6 +4,7 @@
 mod attach;
 mod bad_stores;
 mod inspect;
+mod refusals;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -5,6 +5,7 @@ mod backup;
 mod commands;
 mod console;
 mod import;
+mod neighbours;
 mod records;
 
 use std::path::PathBuf;
