@@ -7,6 +7,7 @@
 
 mod cycles;
 mod defects;
+mod feature_pairs;
 mod imports;
 mod manifests;
 mod modules;
@@ -88,4 +89,9 @@ fn planted_defects_stand_alone() {
 #[test]
 fn every_planted_defect_has_a_test() {
     demand_none(&defects::untested(&source::all()));
+}
+
+#[test]
+fn every_pair_of_features_has_a_test() {
+    demand_none(&feature_pairs::untested(&source::texts()));
 }

@@ -20,7 +20,7 @@ pub(crate) fn too_long(files: &[Source]) -> Vec<String> {
 }
 
 /// The names of all functions with `#[test]` or `#[tokio::test]`, with or without arguments.
-fn test_names(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn test_names(text: &str) -> impl Iterator<Item = &str> {
     let mut is_test = false;
     text.lines().filter_map(move |line| {
         let line = line.trim_start();
