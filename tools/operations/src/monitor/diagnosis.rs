@@ -289,7 +289,9 @@ fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String
             format!("Partition {name} waits for {transaction}")
         }
         Status::StuckPartition => format!("Partition {name} is stuck"),
-        Status::AtSource => format!("The {noun} has not run here yet, and has the source's offsets"),
+        Status::AtSource => {
+            format!("The {noun} has not run here yet, and has the source's offsets")
+        }
         Status::KeepingUp if group.group == PROGRESS_GROUP => {
             "The copiers of mirrors report their progress in this group".to_owned()
         }
