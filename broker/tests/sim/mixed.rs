@@ -45,7 +45,7 @@ impl World {
         let single = TopicPlan { partitions: 1, ..mirror };
         roles.extend(self.begin_registry(single.clone())?);
         if self.theme.may_lose() {
-            roles.push(self.begin_lossy(single)?);
+            roles.push(self.begin_lossy(&single)?);
         }
         Ok(roles)
     }
@@ -57,8 +57,8 @@ impl World {
         Ok([at; 2].map(|at| Role::Registrar(Registrar::new(at))))
     }
 
-    fn begin_lossy(&mut self, plan: TopicPlan) -> Result<Role, String> {
-        let at = self.add_topic(TopicPlan { is_compacted: false, ..plan }.request(LOSSY))?;
+    fn begin_lossy(&mut self, plan: &TopicPlan) -> Result<Role, String> {
+        let at = self.add_topic(TopicPlan { is_compacted: false, ..*plan }.request(LOSSY))?;
         let workload = Workload { has_keys: false, may_lose: true, jobs: None, ..plan.workload };
         Ok(Role::Producer(Producer::new(at, 0, workload)))
     }
