@@ -91,7 +91,10 @@ impl Log {
                 )?
                 .producers
         };
-        found.retain_known(&self.producers);
+        // The table in memory lacks all producers below a later seal, but that seal may still be truncated.
+        if self.producers.last_seal() < Some(end) {
+            found.retain_known(&self.producers);
+        }
         let mut producers = self.producers.below(self.whole_batches_end(end));
         producers.merge(found);
         Ok(producers)

@@ -154,6 +154,24 @@ fn truncated_seal_brings_the_producers_back() {
     assert_eq!(it.known(), (0, None));
 }
 
+/// A replica may delete records, or start over, while the seal after them is uncommitted. If it forgot the open transaction,
+/// it would append the gap without a seal once it leads, and the transaction would stay open on the other replicas.
+#[test]
+fn truncated_seal_brings_a_deleted_transaction_back() {
+    let open_transactions = |starts_over: bool| {
+        let mut it = mirror();
+        it.copy(&[at(0, transactional(pair(7, 5), 40, 1).bytes())], None).unwrap();
+        it.log().append_seal(COPYING, NOW).unwrap();
+        it.log().delete_below(Offset::new(1)).unwrap();
+        if starts_over {
+            it = it.started_over();
+        }
+        it.log().truncate(Offset::new(1), NOW).unwrap();
+        it.reader().open_transactions().len()
+    };
+    assert_eq!([false, true].map(open_transactions), [1, 1]);
+}
+
 #[test]
 fn abort_before_the_seal_hides_no_later_record() {
     let mut it = sealed();
