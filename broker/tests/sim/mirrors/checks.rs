@@ -165,11 +165,6 @@ impl MirrorChecks {
     /// A commit marker in the leader's `records` need not be committed itself, because the source's decision is final.
     pub fn check_leader(&self, leader: &Partition, records: &[Option<Record>]) -> CheckResult {
         let (mut open, tail) = (self.open.clone(), records.iter().skip(self.end).flatten());
-        if tail.clone().any(|record| record.kind == Kind::Seal) {
-            // A replica that has started over after the seal knows only the transactions of which it has records.
-            open = OpenTransactions::default();
-            records.iter().take(self.end).flatten().for_each(|record| open.apply(record));
-        }
         let commits = tail.filter(|it| matches!(it.marker(), Some((_, Marker::Commit))));
         commits.for_each(|marker| open.apply(marker));
         let first = open.first_offset().filter(|first| *first < self.copied_end());
