@@ -144,7 +144,7 @@ impl Check<'_> {
         if topics > 0 {
             let message = format!(
                 "tiered topics ({topics}) get no leaders until the store is attached: run `thalweg remote attach --take-over`, \
-                 or for a drill leave out that option"
+                 or for a drill leave out that option. A backup needs no store if it is restored with --without-tiering"
             );
             result.problems.push(Finding::new("store-awaited", message));
         }

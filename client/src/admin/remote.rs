@@ -146,6 +146,7 @@ pub struct RemoteVerification {
 pub struct AttachRemote {
     take_over: bool,
     ignore_catalog: bool,
+    discard_local: bool,
 }
 
 impl AttachRemote {
@@ -165,9 +166,15 @@ impl AttachRemote {
         self.ignore_catalog = ignore_catalog;
         self
     }
+
+    /// Whether the catalog may replace records that this cluster has acknowledged. By default the cluster refuses that.
+    pub const fn discard_local(mut self, discard_local: bool) -> Self {
+        self.discard_local = discard_local;
+        self
+    }
 }
 
-/// Offsets at which the history in the store replaces the records of a cluster.
+/// Offsets at which the history in the store replaces the records of a cluster. Its later records may be lost, too.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReplacedOffsets {
@@ -272,10 +279,11 @@ impl Admin {
 
     async fn attach(
         &self,
-        AttachRemote { take_over, ignore_catalog }: AttachRemote,
+        AttachRemote { take_over, ignore_catalog, discard_local }: AttachRemote,
         validate_only: bool,
     ) -> Result<RemoteAttachment, AdminError> {
-        let request = AttachRemoteRequest { take_over, ignore_catalog, validate_only };
+        let request =
+            AttachRemoteRequest { take_over, ignore_catalog, discard_local, validate_only };
         let judge = |answer, _| Ok(attachment(answer));
         self.router.ask_cluster("attach the store", Target::Controller, &request, judge).await
     }

@@ -12,6 +12,8 @@ message! {
         pub take_over: bool,
         /// Whether the cluster keeps its own lists of objects.
         pub ignore_catalog: bool,
+        /// Whether records of this cluster may be lost.
+        pub discard_local: bool,
         /// Check only; change nothing.
         pub validate_only: bool,
     }

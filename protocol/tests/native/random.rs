@@ -491,7 +491,7 @@ messages! {
     VerifyRemoteRequest { topic, partition, from, records }
     VerifyRemoteResponse { next, objects, bytes, damaged }
     DamagedObject { key, start, end, problem }
-    AttachRemoteRequest { take_over, ignore_catalog, validate_only }
+    AttachRemoteRequest { take_over, ignore_catalog, discard_local, validate_only }
     AttachRemoteResponse {
         catalog, is_changed, is_adopted, partitions, created_topics, skipped_topics, replaced,
     }

@@ -82,7 +82,12 @@ pub(crate) fn verify_remote() -> (VerifyRemoteRequest, VerifyRemoteResponse) {
 
 pub(crate) fn attach_remote() -> (AttachRemoteRequest, AttachRemoteResponse) {
     (
-        AttachRemoteRequest { take_over: true, ignore_catalog: false, validate_only: true },
+        AttachRemoteRequest {
+            take_over: true,
+            ignore_catalog: false,
+            discard_local: false,
+            validate_only: true,
+        },
         AttachRemoteResponse {
             catalog: Some(DescribedCatalog {
                 name: "00000000000000000007-00000000000000000042".into(),

@@ -41,29 +41,6 @@ pub(crate) struct RestoreArgs {
     location: Location,
 }
 
-/// The purpose for which a restored cluster needs a store.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum StoreNeed {
-    Nothing,
-    /// Its disk has all records of its tiered topics, and keeps them until they are in a store.
-    Uploads,
-    /// Only the store of the original has the beginning of its tiered topics.
-    OlderRecords,
-}
-
-impl StoreNeed {
-    fn of(manifest: &Manifest) -> Self {
-        let mut tiered = manifest.topics.iter().filter(|it| it.is_tiered()).peekable();
-        if tiered.peek().is_none() {
-            Self::Nothing
-        } else if tiered.any(Topic::is_without_remote) {
-            Self::OlderRecords
-        } else {
-            Self::Uploads
-        }
-    }
-}
-
 impl RestoreArgs {
     pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let (folder, mut manifest) = self.location.open_to_read()?;
@@ -83,15 +60,11 @@ impl RestoreArgs {
                 topic.settings.remove(REMOTE_STORAGE_ENABLE);
             }
         }
-        let store = StoreNeed::of(&manifest);
         let topics: BTreeMap<_, _> =
             manifest.topics.iter().map(|it| (it.id, restored(it))).collect();
 
         let mut restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))
             .map_err(|error| failure(&error))?;
-        if store == StoreNeed::OlderRecords {
-            restoration.await_store();
-        }
         for (name, queue) in manifest.queues() {
             restoration.add_queue(name);
             restoration.add_group_settings(name, queue.settings.clone());
@@ -117,7 +90,7 @@ impl RestoreArgs {
         let cluster = restoration
             .finish(topics, logs, offsets, &access, &manifest.settings)
             .map_err(|error| nothing_restored(failure(&error)))?;
-        warn(&manifest, store, console);
+        warn(&manifest, console);
 
         summary.new_cluster = Some(cluster.to_string());
         let is_secured = access.user_count() + access.acl_count() > 0;
@@ -135,29 +108,30 @@ impl RestoreArgs {
 }
 
 /// Says what the new cluster needs besides its start.
-fn warn(manifest: &Manifest, store: StoreNeed, console: &mut Console) {
+fn warn(manifest: &Manifest, console: &mut Console) {
     if manifest.settings.get("balance").is_some_and(|mode| mode == "off") {
         console.note(
             "warning: the backup has the setting balance=off, so topics keep a single replica when brokers join; \
              `thalweg cluster set balance=on` changes that",
         );
     }
-    match store {
-        StoreNeed::Nothing if manifest.topics.iter().any(Topic::is_without_remote) => console.note(
-            "warning: the topics that were tiered lack their older records, which are only in the original's store",
-        ),
-        StoreNeed::Nothing => {}
-        StoreNeed::Uploads => console.note(
-            "warning: tiered topics keep all records on the disk until the cluster owns a store. Give the broker an empty \
-             prefix as tiering.url; or the original's, and run `thalweg remote attach`, with --take-over only if the \
-             original is gone. Stop the clients until then: the store's records replace those that they write. For a \
+    let lacks_records = manifest.topics.iter().any(Topic::is_without_remote);
+    if manifest.topics.iter().any(Topic::is_tiered) {
+        console.note(
+            "warning: tiered topics get no leaders until a store is attached. Give the broker the original's tiering.url and \
+             run `thalweg remote attach`, with --take-over only if the original is gone. If that store is lost, or for a \
              cluster without a store, restore with --without-tiering",
-        ),
-        StoreNeed::OlderRecords => console.note(
-            "warning: tiered topics get no leaders until the store with their older records is attached. Give the broker \
-             the original's tiering.url and run `thalweg remote attach`, with --take-over only if the original is gone. If \
-             that store is lost, restore with --without-tiering",
-        ),
+        );
+        if !lacks_records {
+            console.note(
+                "The backup has all their records, so an empty prefix as tiering.url will also do; attach it with \
+                 --take-over --ignore-catalog",
+            );
+        }
+    } else if lacks_records {
+        console.note(
+            "warning: the topics that were tiered lack their older records, which are only in the original's store",
+        );
     }
 }
 

@@ -20,6 +20,9 @@ pub(crate) struct AttachArgs {
     /// whose store another cluster has taken over
     #[arg(long)]
     ignore_catalog: bool,
+    /// Accept that the catalog replaces records that this cluster has acknowledged (default: refuse, and name their offsets)
+    #[arg(long)]
+    discard_local: bool,
     /// Only show what would change
     #[arg(long)]
     dry_run: bool,
@@ -32,9 +35,9 @@ pub(crate) struct AttachArgs {
 
 impl AttachArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let Self { take_over, ignore_catalog, dry_run, yes, connect } = self;
+        let Self { take_over, ignore_catalog, discard_local, dry_run, yes, connect } = self;
         let admin = connect.client()?.admin();
-        let options = AttachOptions { take_over, ignore_catalog, dry_run };
+        let options = AttachOptions { take_over, ignore_catalog, discard_local, dry_run };
         if !dry_run && !yes {
             let plan = remote::attach(&admin, AttachOptions { dry_run: true, ..options }).await?;
             if !plan.changed {

@@ -1,6 +1,7 @@
 //! Attaches the store to a cluster that has lost metadata, was restored, or is new.
 //!
 //! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its settings or are created.
+//!    If that may cost the cluster records of its own, the order must accept the loss.
 //! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are compared as after a recovery.
 //! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it then writes a catalog with a
 //!    much higher number; its partitions get leaders once that catalog is written.
@@ -27,6 +28,9 @@ use crate::metadata::tiering::{
     CATALOGS_SKIPPED, CatalogName, KnownCatalog, Ownership, StoreClaim,
 };
 
+/// The most partitions that a refusal names.
+const NAMED_MAX: usize = 10;
+
 fields! {
     pub struct AttachOrder {
         /// The newest catalog in the store, with its bytes.
@@ -35,6 +39,8 @@ fields! {
         pub take_over: bool,
         /// Whether the cluster keeps its own heads, although the catalog is unknown, damaged or missing.
         pub ignore_catalog: bool,
+        /// Whether the catalog may replace records that only this cluster has.
+        pub discard_local: bool,
     }
 
     /// The effect of an [`AttachOrder`].
@@ -83,6 +89,9 @@ pub(crate) fn attach(
     if let Some(catalog) = catalog.as_ref().filter(|_| attachment.is_adopted) {
         check_is_newer(claim, catalog.label().name)?;
         attachment.replaced = replaced_ranges(image, catalog.image());
+        if !order.discard_local {
+            check_none_is_replaced(&attachment.replaced)?;
+        }
         adopt(&mut plan, catalog.image(), rules, &mut attachment)?;
     }
     if attachment.is_changed {
@@ -151,6 +160,28 @@ fn check_is_newer(claim: &StoreClaim, newest: CatalogName) -> Result<(), Refusal
         "its newest catalog, {newest}, is older than this cluster's catalog {}; check tiering.url and try again. If the store \
          has lost that catalog, use --ignore-catalog",
         own.name
+    );
+    Err(Refusal::Attach { reason })
+}
+
+fn check_none_is_replaced(replaced: &[ReplacedRange]) -> Result<(), Refusal> {
+    if replaced.is_empty() {
+        return Ok(());
+    }
+    let name =
+        |it: &ReplacedRange| format!("{}:{} from offset {}", it.topic, it.partition, it.start);
+    let mut named: Vec<_> = replaced.iter().take(NAMED_MAX).map(name).collect();
+    if replaced.len() > NAMED_MAX {
+        named.push(format!(
+            "and {} more, which --discard-local --dry-run lists",
+            replaced.len() - NAMED_MAX
+        ));
+    }
+    let reason = format!(
+        "its catalog may replace records that this cluster has acknowledged, in {}. Save them with `thalweg consume --format \
+         json`, and accept their loss with --discard-local. If another cluster has taken this cluster's store over by \
+         mistake, use --ignore-catalog instead",
+        named.join(", ")
     );
     Err(Refusal::Attach { reason })
 }
@@ -241,17 +272,25 @@ fn adopt_topic(
     plan.add(replicas::reconfigure(&topic, configs, rules))
 }
 
-/// A partition that takes writes may have other records than those that the catalog adds. And the disks may no longer have
-/// the records that only this cluster's own catalog lists.
+/// A partition that takes writes may have other records than the catalog's objects, and then loses its later records, too. And
+/// the disks may no longer have the records that only this cluster's own catalog lists.
 fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
     let ranges = image.partitions().filter_map(|(topic, partition)| {
         let at = TopicPartition::new(topic.id, partition.index);
-        let own = image.tiering().head(at);
+        let (own, stored) = (image.tiering().head(at), catalog.tiering().head(at));
         let own_end = own.map_or(Offset::ZERO, |head| head.remote_end);
-        let stored_end = catalog.tiering().head(at).map_or(Offset::ZERO, |head| head.remote_end);
-        let takes_writes = partition.leader != BrokerId::NONE || !partition.isr.is_empty();
+        let stored_end = stored.map_or(Offset::ZERO, |head| head.remote_end);
+        let takes_writes = !image.tiering().is_awaiting(topic.id)
+            || partition.leader != BrokerId::NONE
+            || !partition.isr.is_empty();
+        let forked = own
+            .zip(stored)
+            .filter(|(own, stored)| stored.last.is_some() && stored.last != own.last);
         let (start, end) = if takes_writes && own_end < stored_end {
             (own_end, stored_end)
+        } else if let Some((own, stored)) = forked.filter(|_| takes_writes) {
+            // Both clusters may have uploaded, and the heads do not tell where their histories part.
+            (own.log_start.min(stored.log_start), own_end)
         } else {
             own.map(|head| (stored_end.max(head.log_start), head.saved_end))?
         };

@@ -2,6 +2,9 @@
 //!
 //! The cluster has a new id and one broker, and knows no address of the original. Each partition has one replica, and each topic
 //! the replication factor of the original, so the balancer adds replicas when brokers join.
+//!
+//! Tiered partitions get no leaders until a store is attached: the original's store may have records beyond the backup, which
+//! would replace the records that a leader had acknowledged at those offsets.
 
 use std::sync::Arc;
 
@@ -51,8 +54,6 @@ pub struct RestoredCluster<'a> {
     pub groups: &'a [(String, Configs)],
     /// The highest producer id in the logs, or [`ProducerId::NONE`].
     pub producer_max: ProducerId,
-    /// Whether the logs of tiered topics lack their older records, so that they get no leaders until the store is attached.
-    pub awaits_store: bool,
 }
 
 impl RestoredTopic {
@@ -127,7 +128,6 @@ pub fn plan_restoration(
         settings,
         groups,
         producer_max,
-        awaits_store,
     } = *restored;
     let registration = Registration {
         cluster,
@@ -151,17 +151,15 @@ pub fn plan_restoration(
     let Defaults { topics: defaults, .. } = plan.image().settings().defaults(BrokerId::NONE);
     let replica = Replica { broker, directory };
     plan.add(topics.iter().map(|topic| topic.following(&defaults).record(&replica)).collect())?;
-    if awaits_store {
-        plan.change_partitions(
-            |_| true,
-            |_, topic, draft| {
-                if topic.is_tiered() {
-                    draft.compare_again(1);
-                }
-            },
-        )?;
-        attachment::await_store(&mut plan, false)?;
-    }
+    plan.change_partitions(
+        |_| true,
+        |_, topic, draft| {
+            if topic.is_tiered() {
+                draft.compare_again(1);
+            }
+        },
+    )?;
+    attachment::await_store(&mut plan, false)?;
     plan.add(access.records.clone())?;
     for (group, configs) in groups {
         let changes: Vec<_> = configs.clone().into_iter().map(|it| (it.0, Some(it.1))).collect();

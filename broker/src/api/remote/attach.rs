@@ -21,17 +21,18 @@ impl Call for AttachRemoteRequest {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
-            let Self { take_over, ignore_catalog, validate_only } = self;
+            let Self { take_over, ignore_catalog, discard_local, validate_only } = self;
             let store = &**objects(&services)?.store();
             let read = async { read_newest(store).await.map_err(|error| store_failed(&error)) };
             let newest = in_time(context.timeout, read).await?;
             let detail = format!(
-                "attach the store at catalog {} with take_over={take_over}, ignore_catalog={ignore_catalog}",
+                "attach the store at catalog {} with take_over={take_over}, ignore_catalog={ignore_catalog}, \
+                 discard_local={discard_local}",
                 newest.as_ref().map_or_else(|| "none".to_owned(), |(name, _)| name.to_string()),
             );
             let mut audited =
                 AuditedChanges::begin(&context, validate_only, [Intent::on_cluster(detail)]);
-            let order = AttachOrder { newest, take_over, ignore_catalog };
+            let order = AttachOrder { newest, take_over, ignore_catalog, discard_local };
             let attached =
                 services.metadata.execute(AttachStore { order, validate_only }, context.timeout);
             let attachment = audited.check(attached.await)?;

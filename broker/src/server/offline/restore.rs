@@ -70,7 +70,6 @@ pub struct Restoration {
     now: TimestampMs,
     queues: Vec<Name>,
     group_settings: Vec<(String, Configs)>,
-    awaits_store: bool,
     is_finished: bool,
 }
 
@@ -113,16 +112,7 @@ impl Restoration {
         }
         let (config, now) = (BrokerConfig::default(), SystemClock::new().wall());
         let (queues, group_settings) = (Vec::new(), Vec::new());
-        Ok(Self {
-            dir,
-            cluster,
-            config,
-            now,
-            queues,
-            group_settings,
-            awaits_store: false,
-            is_finished: false,
-        })
+        Ok(Self { dir, cluster, config, now, queues, group_settings, is_finished: false })
     }
 
     /// Makes a group a queue, whose start offsets are its committed offsets.
@@ -133,11 +123,6 @@ impl Restoration {
     /// Gives a group the settings that were set for it.
     pub fn add_group_settings(&mut self, group: &str, settings: Configs) {
         self.group_settings.push((group.to_owned(), settings));
-    }
-
-    /// Leaves the tiered topics without leaders until the store is attached, because their logs lack the older records.
-    pub const fn await_store(&mut self) {
-        self.awaits_store = true;
     }
 
     /// Creates an empty log that begins at `start`.
@@ -188,7 +173,6 @@ impl Restoration {
             settings,
             groups: &self.group_settings,
             producer_max: logs.iter().map(|it| it.producer_max).max().unwrap_or(ProducerId::NONE),
-            awaits_store: self.awaits_store,
         };
         let records = plan_restoration(&restored, self.now)?;
         let folder = self.dir.path().join(METADATA_FOLDER);

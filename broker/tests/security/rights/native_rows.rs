@@ -97,6 +97,7 @@ fn remote() -> Vec<Row> {
         native(&[], |_| n::AttachRemoteRequest {
             take_over: false,
             ignore_catalog: false,
+            discard_local: false,
             validate_only: true,
         })
         .refusal(Refusal::Always),

@@ -214,7 +214,12 @@ impl World {
         let Some(newest) = read.now_or_never().unwrap() else { return Ok(()) };
         let image = Arc::clone(self.invariants.image());
         let is_foreign = !self.course().checks.is_owner(&image);
-        let order = AttachOrder { ignore_catalog: newest.is_none(), newest, take_over };
+        let order = AttachOrder {
+            ignore_catalog: newest.is_none(),
+            newest,
+            take_over,
+            discard_local: true,
+        };
         if self.request(&ControllerRequest::AttachStore { order, validate_only: false })? {
             self.totals.note(Occurrence::Attachment, 1);
             self.totals.note(Occurrence::AdoptedCatalog, is_foreign.into());

@@ -14,16 +14,15 @@ use crate::{Failure, values};
 const SCHEMAS_WARNING: &str = "this cluster has no topic _schemas, and the store has no schemas. If the records of these \
     topics have schemas, first restore or import them: an empty registry gives their ids to other schemas";
 
-/// The metadata cannot tell which records differ, so the ranges of a restored cluster cover all its records.
-const REPLACED_NOTE: &str = "Only records that the catalog lacks can be lost, such as those that clients have written \
-    since a restore; `thalweg consume --format json` saves them before the store is attached.";
-
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches of a command")]
 pub struct AttachOptions {
     /// Whether the cluster writes to the store afterwards.
     pub take_over: bool,
     /// Whether the cluster keeps its own lists of objects, whatever the newest catalog is.
     pub ignore_catalog: bool,
+    /// Whether the catalog may replace records that this cluster has acknowledged.
+    pub discard_local: bool,
     /// Whether the effect is only computed.
     pub dry_run: bool,
 }
@@ -59,8 +58,11 @@ pub struct ReplacedRecords {
 }
 
 pub async fn attach(admin: &Admin, options: AttachOptions) -> Result<Attachment, Failure> {
-    let AttachOptions { take_over, ignore_catalog, dry_run } = options;
-    let how = AttachRemote::new().take_over(take_over).ignore_catalog(ignore_catalog);
+    let AttachOptions { take_over, ignore_catalog, discard_local, dry_run } = options;
+    let how = AttachRemote::new()
+        .take_over(take_over)
+        .ignore_catalog(ignore_catalog)
+        .discard_local(discard_local);
     let effect =
         if dry_run { admin.validate_attach(how).await? } else { admin.attach_remote(how).await? };
     let lacks_schemas = !effect.created_topics.is_empty() && {
@@ -109,11 +111,10 @@ impl Attachment {
         effects.extend(self.skipped_topics.iter().map(|it| format!("Topic {it} stays deleted.")));
         effects.extend(self.replaced.iter().map(|it| {
             let offsets = offsets_of(&it.topic, it.partition, it.start..it.end);
-            format!("This cluster may lose its own records at {offsets}.")
+            format!(
+                "This cluster may lose its own records at {offsets}, and its later records there."
+            )
         }));
-        if !self.replaced.is_empty() {
-            effects.push(REPLACED_NOTE.to_owned());
-        }
         effects.push(String::from(if self.take_over {
             "The cluster writes to the store, and deletes objects there. Any other cluster with this store stops its uploads."
         } else {

@@ -120,10 +120,6 @@ fn second_cluster_only_reads(bucket: &Bucket) {
 /// Does everything that would change the store if the cluster owned it.
 fn drill(bucket: &Bucket, backup: &str) {
     let drill = restore(bucket, backup);
-    if backup == "whole" {
-        assert_eq!(consume(&drill, "events"), "one\ntwo\nthree\n");
-        wait_until_refused(&drill);
-    }
     drill.run("remote attach --yes").good();
     produce(&drill, "events", "drill\n");
     assert_eq!(consume(&drill, "events"), format!("{HISTORY}drill\n"));

@@ -63,26 +63,23 @@ fn create(site: &Site, options: &str) -> Value {
     site.run(&format!("backup create backup --output json {options}")).good().json()
 }
 
+/// The records of `events` that the backup has.
+fn backed_up_values(site: &Site) -> String {
+    site.run("backup restore backup --data-dir copy --without-tiering").good();
+    values(&Broker::start(&site.path("copy")), "events")
+}
+
 #[test]
 fn whole_history_is_restored_without_a_store() {
     let site = started();
     assert_eq!(create(&site, "")["without_remote"], json!([]));
     assert_eq!(site.manifest()["format"], 2);
-    let restore = site.run("backup restore backup --data-dir copy").good();
-    for advice in ["keep all records on the disk", "--take-over", "Stop the clients"] {
-        assert!(restore.stderr.contains(advice), "{restore:?}");
-    }
-    assert!(restore.stdout.contains("empty folders and `--join"), "{restore:?}");
-    let copy = Broker::start(&site.path("copy"));
-    copy.run_with(&["produce", "events"], b"new\n").good();
-    assert_eq!(values(&copy, "events"), "one\ntwo\nthree\nnew\n");
-    line(&copy, "topic delete-records events --before 1 --yes").good();
-    assert_eq!(values(&copy, "events"), "two\nthree\nnew\n");
-
     let restore = site.run("backup restore backup --data-dir plain --without-tiering").good();
     assert!(!restore.stderr.contains("store"), "{restore:?}");
+    assert!(restore.stdout.contains("empty folders and `--join"), "{restore:?}");
     let plain = Broker::start(&site.path("plain"));
-    assert_eq!(values(&plain, "events"), "one\ntwo\nthree\n");
+    plain.run_with(&["produce", "events"], b"new\n").good();
+    assert_eq!(values(&plain, "events"), "one\ntwo\nthree\nnew\n");
     assert!(!line(&plain, "topic describe events").good().stdout.contains("remote.storage.enable"));
 }
 
@@ -90,8 +87,10 @@ fn whole_history_is_restored_without_a_store() {
 fn whole_history_is_uploaded_to_a_new_store() {
     let site = started();
     create(&site, "");
-    site.run("backup restore backup --data-dir copy").good();
+    let restore = site.run("backup restore backup --data-dir copy").good();
+    assert!(restore.stderr.contains("--take-over --ignore-catalog"), "{restore:?}");
     let copy = start(&site, "copy", "new-store");
+    line(&copy, "remote attach --take-over --ignore-catalog --yes").good();
     move_to_store(&|it| line(&copy, it), 3);
     assert_eq!(values(&copy, "events"), "one\ntwo\nthree\n");
 }
@@ -110,7 +109,7 @@ fn update_continues_below_the_local_start() {
     let second = create(&site, "");
     let added = second["bytes"].as_u64().unwrap() - first["bytes"].as_u64().unwrap();
     assert_eq!(second["copied_bytes"], added);
-    assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\nthree\nfour\nfive\n");
+    assert_eq!(backed_up_values(&site), "one\ntwo\nthree\nfour\nfive\n");
 }
 
 /// Flips a bit of this value in the store, and empties the broker's cache.
@@ -139,7 +138,7 @@ fn later_batch_of_its_epoch_vouches_for_a_damaged_batch() {
     site.produce("events", "four\n");
     damage(&mut site, "tiered", "three");
     create(&site, "");
-    assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\nthree\nfour\n");
+    assert_eq!(backed_up_values(&site), "one\ntwo\nthree\nfour\n");
 }
 
 #[test]
@@ -203,7 +202,7 @@ fn kind_of_backup_changes_without_a_silent_loss() {
     let site = started();
     create(&site, "--without-remote");
     assert_eq!(create(&site, "")["remote_offsets"], 0);
-    assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\nthree\n");
+    assert_eq!(backed_up_values(&site), "one\ntwo\nthree\n");
     site.run("backup create backup --without-remote")
         .failed(1, &["the older records of 1 tiered topic", "--prune"]);
     assert_eq!(create(&site, "--without-remote --prune")["remote_offsets"], 2);
@@ -243,18 +242,29 @@ fn store_wins_over_the_aborts_of_a_restore() {
 }
 
 #[test]
-fn attach_names_records_that_the_store_replaces() {
+fn attach_loses_no_acknowledged_record_unasked() {
     let site = started();
+    let append = |lines, end| {
+        site.produce("events", lines);
+        wait_for(&|it| site.run(it), "saved_end", end);
+    };
     create(&site, "");
-    site.produce("events", "four\nfive\n");
-    wait_for(&|it| site.run(it), "saved_end", 5);
-    site.run("backup restore backup --data-dir copy").good();
+    append("four\n", 4);
+    let restore = site.run("backup restore backup --data-dir copy").good();
+    assert!(restore.stderr.contains("get no leaders until"), "{restore:?}");
     let copy = start(&site, "copy", "store");
-    copy.run_with(&["produce", "events"], b"too\nearly\nwritten\n").good();
+    let consume = || line(&copy, "consume events --timeout 1min").good().stdout;
+    assert_eq!(describe(&copy, "events")["partitions"][0]["leader"], -1);
     let attached = line(&copy, "remote attach --yes --output json").good().json();
-    assert_eq!(attached["replaced"][0]["topic"], "events");
-    let read = line(&copy, "consume events --timeout 1min").good().stdout;
-    assert_eq!(read, "one\ntwo\nthree\nfour\nfive\n");
+    assert_eq!(attached["replaced"], json!([]));
+
+    // Both clusters of a drill use offset 4.
+    copy.run_with(&["produce", "events"], b"drill\n").good();
+    append("five\n", 5);
+    line(&copy, "remote attach --yes").failed(1, &["events:0 from offset 4", "--discard-local"]);
+    assert_eq!(consume(), "one\ntwo\nthree\nfour\ndrill\n");
+    line(&copy, "remote attach --yes --discard-local").good();
+    assert_eq!(consume(), "one\ntwo\nthree\nfour\nfive\n");
 }
 
 #[test]

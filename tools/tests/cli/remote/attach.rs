@@ -38,9 +38,11 @@ fn second_cluster_takes_over_only_when_told() {
     await_status(&original, "unknown-catalog");
     await_status(&original, "give each cluster its own prefix");
     produce(&original, "only on the disk");
-    check_fields("remote attach", &json(&original, "remote attach --dry-run"), &[]);
+    run(&original, "remote attach --yes")
+        .failed(1, &["history:0 from offset 1", "--ignore-catalog"]);
+    check_fields("remote attach", &json(&original, "remote attach --discard-local --dry-run"), &[]);
     let warning = "may lose its own records at offset 1 of history:0";
-    run(&original, "remote attach").failed(2, &[warning, "Only records that the catalog lacks"]);
+    run(&original, "remote attach --discard-local").failed(2, &[warning]);
     let kept = json(&original, "remote attach --ignore-catalog --dry-run");
     assert_eq!((&kept["adopted"], &kept["replaced"]), (&json!(false), &json!([])));
 }

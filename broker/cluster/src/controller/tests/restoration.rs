@@ -31,7 +31,6 @@ fn restore(producer_max: i64, now: TimestampMs) -> Image {
         settings: &entries(&[("heal_after_ms", "2min")]),
         groups: &[],
         producer_max: ProducerId::new(producer_max),
-        awaits_store: false,
     };
     let mut plan = Plan::on(&Image::default());
     plan.add(plan_restoration(&restored, now).unwrap()).unwrap();

@@ -132,7 +132,8 @@ fn recovered_cluster_continues_the_catalog() {
     assert_eq!(cluster.partition(0).leader.get(), -1, "a leader does not know the store");
     let epoch = cluster.partition(0).leader_epoch.get();
     let newest = Some((name, catalog.encode()));
-    let order = AttachOrder { newest, take_over: true, ignore_catalog: false };
+    let order =
+        AttachOrder { newest, take_over: true, ignore_catalog: false, discard_local: false };
     cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
     assert_eq!(cluster.head().remote_end.get(), 10, "objects are forgotten");
     assert!(cluster.partition(0).leader_epoch.get() > epoch + 100, "epochs are used again");
@@ -159,7 +160,8 @@ fn removal_of_lost_brokers_still_awaits_the_store() {
     cluster.unfence(2, &[report(0, 5)]);
     assert_eq!(cluster.partition(0).leader.get(), -1, "a leader does not know the store");
     let newest = Some((catalog.label().name, catalog.encode()));
-    let order = AttachOrder { newest, take_over: false, ignore_catalog: false };
+    let order =
+        AttachOrder { newest, take_over: false, ignore_catalog: false, discard_local: false };
     cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
     cluster.unfence(2, &[report(0, 5)]);
     assert_eq!(cluster.partition(0).leader, id(2));
@@ -169,9 +171,33 @@ fn removal_of_lost_brokers_still_awaits_the_store() {
 fn take_over(cluster: &mut Cluster, newest: Option<&Catalog>) -> u64 {
     let newest = newest.map(|catalog| (catalog.label().name, catalog.encode()));
     let name = newest.as_ref().map(|(name, _)| *name);
-    let order = AttachOrder { newest, take_over: true, ignore_catalog: name.is_none() };
+    let order = AttachOrder {
+        newest,
+        take_over: true,
+        ignore_catalog: name.is_none(),
+        discard_local: false,
+    };
     cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
     cluster.image.tiering().next_catalog(name).unwrap()
+}
+
+#[test]
+fn catalog_replaces_records_of_a_leader_only_on_request() {
+    // The other cluster has uploaded more than this cluster, as much, and less.
+    for own_end in [5, 10, 15] {
+        let (mut cluster, mut other) = (tiered(), tiered());
+        cluster.extend_head(ObjectRef::sample(0, own_end, 0));
+        other.extend_head(ObjectRef::sample(0, 7, 0));
+        other.extend_head(ObjectRef::sample(7, 10, 0));
+        let (catalog, _) = other.take_catalog(1);
+        let mut attach = |discard_local| {
+            let newest = Some((catalog.label().name, catalog.encode()));
+            let order =
+                AttachOrder { newest, take_over: false, ignore_catalog: false, discard_local };
+            cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).is_ok()
+        };
+        assert_eq!((attach(false), attach(true)), (false, true), "{own_end}");
+    }
 }
 
 #[test]
