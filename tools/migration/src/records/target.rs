@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use thalweg_client::{
-    Admin, AdminError, BatchPosition, LeaderEpoch, MirrorAppend, MirrorEnds, MirrorError, Offset,
-    Retry, StoredBatches, TopicName,
+    Admin, AdminError, BatchPosition, ErrorCode, LeaderEpoch, MirrorAppend, MirrorEnds,
+    MirrorError, Offset, Retry, StoredBatches, TopicName,
 };
 use thalweg_operations::{Failure, failure};
 use tokio::sync::Semaphore;
@@ -17,7 +17,7 @@ use crate::plan::TargetAnswer;
 pub(super) enum Outcome {
     Appended(MirrorEnds),
     Answered(TargetAnswer),
-    /// Another copier was first.
+    /// Another copier was first, or a new leader epoch.
     Overtaken,
     Promoted,
     /// The request will be refused again.
@@ -41,6 +41,10 @@ pub(super) async fn append(
         Ok(ends) => Outcome::Appended(ends),
         Err(MirrorError::UnexpectedEnd { .. }) => Outcome::Overtaken,
         Err(MirrorError::NotMirror) => Outcome::Promoted,
+        // A promotion begins a leader epoch, too, and the next append learns of the promotion.
+        Err(MirrorError::Failed(error)) if error.code() == Some(ErrorCode::FencedLeaderEpoch) => {
+            Outcome::Overtaken
+        }
         Err(MirrorError::Failed(error)) if error.retry() == Retry::Never => {
             Outcome::Refused(format!("the target refuses the batches: {}", failure::reason(&error)))
         }
