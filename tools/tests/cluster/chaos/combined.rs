@@ -16,8 +16,8 @@ use crate::load::{COMPACTED, Load, create_topics};
 use crate::registry::{self, Rivals};
 use crate::stored;
 
-/// Makes 100 records per second.
-const COMPACTED_PAUSE: Duration = Duration::from_millis(250);
+/// Makes 50 records per second.
+const COMPACTED_PAUSE: Duration = Duration::from_millis(500);
 
 /// The interval at which the rivals register a schema.
 const RIVALS_PACE: Duration = Duration::from_secs(1);

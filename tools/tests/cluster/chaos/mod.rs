@@ -158,8 +158,8 @@ impl Clients {
         let (client, visible, pause) = match &users {
             Some(users) => {
                 let client = users.application(&addresses).build().unwrap();
-                // Half the rate leaves time for TLS and for the other features.
-                (client, users.application_without_tls(&addresses), 2 * writers::PAUSE)
+                // A quarter of the rate leaves time for TLS and for the other features.
+                (client, users.application_without_tls(&addresses), 4 * writers::PAUSE)
             }
             None => (admin.clone(), admin.clone(), writers::PAUSE),
         };
