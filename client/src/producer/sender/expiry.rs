@@ -14,6 +14,8 @@ use super::{IDLE, Sender};
 use crate::clock::{Instant, millis, now};
 use crate::error::SendError;
 
+const NO_LEADER: &str = "the partition has no leader, and `thalweg cluster check` says why";
+
 /// The interval of deadline checks while batches are unresolved, and so the precision of deadlines.
 pub(super) const SCAN: Duration = Duration::from_millis(100);
 
@@ -200,14 +202,21 @@ impl Sender {
         } else {
             "no response from any broker yet"
         };
-        SendError::DeadlinePassed {
-            topic,
-            partition,
-            attempts,
-            waited_ms,
-            maybe_stored,
-            last: last.unwrap_or(silence).to_owned(),
-        }
+        let last = match (last, self.lacks_leader(index)) {
+            (Some(last), true) => format!("{last}; {NO_LEADER}"),
+            (None, true) => NO_LEADER.to_owned(),
+            (last, false) => last.unwrap_or(silence).to_owned(),
+        };
+        SendError::DeadlinePassed { topic, partition, attempts, waited_ms, maybe_stored, last }
+    }
+
+    /// Whether the metadata lists the partition of a queue without a leader.
+    fn lacks_leader(&self, index: usize) -> bool {
+        let Some(buffer) = self.queues.get(&index).map(|queue| &queue.buffer) else { return false };
+        let image = self.router.image();
+        let leadership =
+            image.topics.get(&buffer.topic).and_then(|it| it.leadership(buffer.partition));
+        leadership.is_some_and(|it| image.address(it.leader).is_none())
     }
 
     /// The topic and partition of a queue, for errors.

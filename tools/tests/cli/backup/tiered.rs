@@ -255,6 +255,8 @@ fn attach_loses_no_acknowledged_record_unasked() {
     let copy = start(&site, "copy", "store");
     let consume = || line(&copy, "consume events --timeout 1min").good().stdout;
     assert_eq!(describe(&copy, "events")["partitions"][0]["leader"], -1);
+    let early = copy.run_with(&["produce", "events", "--delivery-timeout", "2s"], b"early\n");
+    early.failed(1, &["has no leader", "thalweg cluster check"]);
     let attached = line(&copy, "remote attach --yes --output json").good().json();
     assert_eq!(attached["replaced"], json!([]));
 
