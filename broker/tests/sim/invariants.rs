@@ -229,7 +229,9 @@ impl Invariants {
                 "holds {ours:?} below its high watermark {committed}, but {known:?} is committed there"
             )
         })?;
-        observed.check_gaps(&expected.committed)?;
+        // A mirror copies the gaps of its source. A later leader may have replaced an uncommitted gap with records.
+        let gaps_end = if expected.may_have_gaps { committed } else { usize::MAX };
+        observed.check_gaps(&expected.committed, gaps_end)?;
         // A leader keeps the former minimum until it has applied the image.
         let had_min_isr = !is_applied && observed.leader_state.is_some_and(|it| it.has_min_isr);
         let minimum = image.topic(at.topic).map_or(usize::MAX, |it| it.insync_replicas_min());

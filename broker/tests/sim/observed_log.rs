@@ -138,16 +138,19 @@ impl ObservedLog {
 
     /// Checks that compaction has removed only records with a later record of the same key, and tombstones whose older
     /// records are all gone. Histories with transactions or a mirror check the records that are not plain themselves.
-    pub fn check_gaps(&mut self, committed: &[Record]) -> CheckResult {
-        if !self.damage.is_empty() || !std::mem::take(&mut self.has_gaps) {
+    ///
+    /// The gaps from `end` on are left to a later call.
+    pub fn check_gaps(&mut self, committed: &[Record], end: usize) -> CheckResult {
+        if !self.damage.is_empty() || !self.has_gaps {
             return Ok(());
         }
+        self.has_gaps = self.records.iter().skip(end).any(Option::is_none);
         let mut last = [None; 256];
         for record in committed {
             last[usize::from(record.key.unwrap_or_default())] = Some(record.offset);
         }
         let mut present = [None; 256];
-        for (ours, committed) in self.records.iter().zip(committed).skip(self.log_start) {
+        for (ours, committed) in self.records.iter().zip(committed).take(end).skip(self.log_start) {
             let Some(key) = committed.key else {
                 let may_lack = committed.kind != Kind::Plain;
                 ensure(ours.is_some() || may_lack, || format!("lacks {committed:?}"))?;

@@ -631,3 +631,30 @@ fn compaction_leaves_a_gap_within_a_transaction() {
         script.world.totals.assert_occurred(&[Occurrence::CopiedGap]);
     });
 }
+
+/// The former leader returns with a gap at offsets where the promoted topic has records.
+#[test]
+fn our_records_replace_an_uncommitted_gap() {
+    MirrorScript::run(Script::setup(), Compact, |script| {
+        script.write(Anonymous, &[0]);
+        script.copy_once();
+        script.write(Anonymous, &[1; 5]);
+        script.source().compact(false);
+        let (copier, append) = script.stall_at(is_append);
+        script.kill_client(copier);
+        script.starve(B);
+        script.starve(C);
+        script.deliver(append);
+        let copied = &script.world.invariants.observed(A, script.at).unwrap().records;
+        assert!(copied[1..4].iter().all(Option::is_none), "vacuous: {copied:?}");
+        script.kill(A);
+        script.take_held();
+        script.await_isr(&[B, C]);
+        script.fail_over();
+        script.write_ours();
+        let mut in_gap = script.world.invariants.committed(script.at).iter().take(4);
+        assert!(in_gap.any(|it| it.writer().is_some()), "vacuous: our record follows the gap");
+        script.start(A);
+        script.await_isr(&REPLICAS);
+    });
+}
