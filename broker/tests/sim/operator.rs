@@ -59,6 +59,7 @@ impl World {
         if self.moves.is_some() {
             self.restore_settings()?;
             self.remove_leavers()?;
+            self.delete_lost_topic()?;
             self.check_stalls()?;
         }
         Ok(())

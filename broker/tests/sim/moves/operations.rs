@@ -92,6 +92,22 @@ impl World {
         Ok(())
     }
 
+    /// Deletes the second topic if the only in-sync replica of a partition has lost its disk. With `min.insync.replicas` 1 that
+    /// replica may have committed records alone, so the controller rightly elects no other replica.
+    pub fn delete_lost_topic(&mut self) -> CheckResult {
+        let is_lost = self.invariants.image().partitions().any(|(topic, entry)| {
+            let has_no_candidate = entry.isr.is_empty() && entry.eligible.is_empty();
+            has_no_candidate
+                && topic.name.as_str() == SECOND_TOPIC
+                && topic.insync_replicas_min() == 1
+        });
+        if is_lost {
+            let topics = vec![TopicSelector::Name { name: SECOND_TOPIC.to_owned() }];
+            self.request(&ControllerRequest::DeleteTopics { topics })?;
+        }
+        Ok(())
+    }
+
     /// `None` if the operation is no request, or has nothing to work on.
     fn request_for(
         &mut self,
