@@ -32,8 +32,8 @@ pub(super) struct Repair {
     pub(super) range: DamagedRange,
 }
 
-/// The result of a repair; `None` if a replica that may have the records does not respond, or has
-/// no usable batch.
+/// The result of a repair; `None` if a replica that may have the records does not respond or has
+/// no usable batch, or if the leader has to confirm that it has not deleted them.
 pub(super) type Repaired = (Arc<Partition>, Option<Result<ReplicaPosition, PartitionError>>);
 
 /// The repairs of partitions that follow one leader broker.
@@ -91,6 +91,7 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
             };
             FollowerStep::Append(epoch, records)
         }
+        Search::Lost if !partition.note_not_found(epoch, from) => return (partition, None),
         Search::Lost => {
             options.metrics.lost_ranges.increment(1);
             tracing::error!(%partition, %from, next = %range.next, "no replica can read these records any more: this one marks them as lost and goes on");

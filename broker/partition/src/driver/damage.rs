@@ -235,6 +235,15 @@ impl Partition {
         known.map(FollowerState::high_watermark).ok_or_else(unknown)
     }
 
+    /// Notes that no other follower has the records at `from`, which the leader of `epoch` has reported as damaged. Returns
+    /// whether they are lost, which is known only the second time.
+    ///
+    /// All replicas may have deleted the records since the first report, for example because they are in the store. The
+    /// followers delete after their leader, so a second report rules that out.
+    pub fn note_not_found(&self, epoch: LeaderEpoch, from: Offset) -> bool {
+        self.repair_state.locked().not_found.replace((epoch, from)) == Some((epoch, from))
+    }
+
     /// Continues after a damaged range that no replica can read. Reads of this range return an error.
     pub fn append_lost_range(
         self: &Arc<Self>,

@@ -103,8 +103,10 @@ impl Fetchers {
                         };
                         FollowerStep::Append(epoch, records)
                     }
-                    Search::Lost => FollowerStep::Repair(epoch, range),
-                    Search::Unknown => {
+                    Search::Lost if partition.note_not_found(epoch, from) => {
+                        FollowerStep::Repair(epoch, range)
+                    }
+                    Search::Lost | Search::Unknown => {
                         state.failed(at, partition.position(), clock.now());
                         continue;
                     }

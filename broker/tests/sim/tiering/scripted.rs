@@ -9,6 +9,7 @@ use thalweg_storage::object::{CATALOG_FOLDER, partition_folder};
 
 use super::course::Given;
 use super::script::{MISSING, TRIMMED, UNLISTED, assert_catches};
+use crate::broker::Replicas;
 use crate::messages::Message;
 use crate::script::{A, B, C, Script, WHILE};
 
@@ -183,4 +184,27 @@ fn take_over_waits_for_a_controller_with_the_store() {
     restored.run_for(2 * WHILE);
     assert!(restored.claim().take_over.is_some());
     restored.recover();
+}
+
+/// The records leave all disks between the leader's report of its damage and the search of the new replica.
+#[test]
+fn new_replica_marks_no_deleted_records_as_lost() {
+    let mut script = Script::tiered(Script::setup(), &[]);
+    script.save();
+    assert!(script.world.damage_batch(A));
+    script.world.machines[A].delays_repairs = true;
+    script.world.machines[C].delays_repairs = true;
+    script.rebuild(C);
+    script.run_until("the new replica meets the damage", |script| {
+        script.world.machines[C].replicas().is_some_and(Replicas::needs_healing)
+    });
+    script.configure(&TRIMMED);
+    let end = script.head().saved_end;
+    script.run_until("the disks have no record", |script| {
+        [A, B].iter().all(|it| script.replica(*it).reader().local_start() == end)
+    });
+    script.world.machines[C].delays_repairs = false;
+    script.await_isr(&[A, B, C]);
+    script.world.machines[A].delays_repairs = false;
+    script.recover();
 }
