@@ -310,6 +310,10 @@ impl Partition {
             // A follower deletes the same records as its leader.
             return Ok(0);
         }
+        if self.check_state_is_whole().is_err() {
+            // No replica repairs deleted batches, so their producers would stay unknown.
+            return Ok(0);
+        }
         let (bounds, local_start) = (self.deletion_bounds(), log.local_start());
         let failed = |error| self.log_failed(error);
         // The log start of a tiered partition rises first, possibly under an earlier leader.

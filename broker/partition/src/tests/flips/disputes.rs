@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use thalweg_protocol::batch::BatchHeader;
-use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId};
+use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{BadRange, FileKind, Read};
 
@@ -97,4 +97,27 @@ fn late_repair_holds_back_only_the_affected_producer() {
     assert_eq!(leader.append(2).unwrap_err().code(), ErrorCode::LeaderNotAvailable);
     repair_second_batch(&leader, &follower, 2);
     assert_eq!(leader.append(2).unwrap().base_offset, Some(Offset::new(3)));
+}
+
+/// No replica repairs deleted records, so the leader would never learn the sequence of the skipped batch.
+#[test]
+fn retention_waits_for_the_repair_as_long_as_writes_do() {
+    for is_late in [false, true] {
+        let (leader, follower) = committed_pair();
+        let leader = restart_flipped(&leader, SEQUENCE_BYTE);
+        leader.lead(2, &[1]);
+        follower.follow(&leader, 2);
+        let mut settings = Settings::clone(&leader.partition.settings());
+        settings.log.retention_ms = Some(1);
+        leader.partition.alter(settings).unwrap();
+        let clean = || leader.partition.clean(TimestampMs::new(2 * NOW.get())).unwrap();
+        assert_eq!(clean(), 0, "the damaged batch is deleted before its repair");
+        if is_late {
+            leader.partition.note_late_repair();
+        } else {
+            repair_second_batch(&leader, &follower, 2);
+        }
+        assert_eq!(clean(), 1);
+        assert_eq!(leader.append(2).is_ok(), !is_late);
+    }
 }
