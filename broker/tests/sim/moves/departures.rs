@@ -22,6 +22,8 @@ impl World {
     pub(super) fn destroy(&mut self, index: usize) -> bool {
         let is_possible = self.machines[index].presence == Presence::Member
             && self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies)
+            // A mixed history has a second topic, whose only complete copy may be on this disk.
+            && !self.theme.may_lose()
             // Its histories damage a disk at any time, and only one disk may fail.
             && !self.theme.damages_logs()
             && self.is_fully_replicated()
@@ -77,6 +79,8 @@ impl World {
             if self.quorum.lock().unwrap().is_voter(index) {
                 // The model of the quorum takes the vote only from a broker that has stopped.
                 self.switch_off(index);
+                // If that is the controller, a broker may lack the last entries until its call times out.
+                self.is_disturbed |= index == self.controller;
             }
             let request = ControllerRequest::RemoveBroker { broker, accept_loss: false };
             let is_removed = self.request(&request)?;
