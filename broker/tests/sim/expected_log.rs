@@ -53,9 +53,17 @@ pub struct ExpectedLog {
     unsynced_end: usize,
     /// Records below this offset were committed by a `synced` topic, so no election may lose them.
     synced_end: usize,
+    /// The state at the last call of `take_has_changed`.
+    taken: Option<(usize, usize, LeaderEpoch, bool)>,
 }
 
 impl ExpectedLog {
+    /// Whether records were committed or lost since the last call, or the durability has changed.
+    pub fn take_has_changed(&mut self) -> bool {
+        let state = (self.committed.len(), self.losses.len(), self.last_unclean(), self.may_lose);
+        self.taken.replace(state) != Some(state)
+    }
+
     /// Adds the records that a replica reports as committed.
     pub fn commit(&mut self, records: &[Option<Record>]) -> CheckResult {
         for record in records.iter().skip(self.committed.len()) {

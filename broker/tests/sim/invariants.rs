@@ -51,7 +51,8 @@ pub fn ensure(holds: bool, wrong: impl FnOnce() -> String) -> CheckResult {
 #[derive(Debug, Default)]
 pub struct Invariants {
     expected: BTreeMap<TopicPartition, ExpectedLog>,
-    observed: BTreeMap<(usize, TopicPartition), ObservedLog>,
+    /// By machine.
+    observed: [BTreeMap<TopicPartition, ObservedLog>; BROKERS_MAX],
     entries: BTreeMap<MetadataIndex, EntryId>,
     /// The controller's latest image.
     image: Arc<Image>,
@@ -63,6 +64,8 @@ pub struct Invariants {
     led: BTreeMap<(TopicPartition, LeaderEpoch), (usize, Duration)>,
     /// By machine.
     found: BTreeMap<usize, FoundFolders>,
+    /// The image, and whether each machine was damaged, at the last check of the electable replicas.
+    electable_in: (Arc<Image>, [bool; BROKERS_MAX]),
 }
 
 impl Invariants {
@@ -81,10 +84,9 @@ impl Invariants {
         let acknowledged =
             process.replicas.as_mut().map(|replicas| replicas.serving.take_acknowledged());
         if let Some(replicas) = &process.replicas {
-            let is_gone = |(broker, at): &(usize, TopicPartition), _: &mut ObservedLog| {
-                *broker == index && replicas.table.get(*at).is_err()
-            };
-            for ((_, at), observed) in self.observed.extract_if(.., is_gone) {
+            let is_gone =
+                |at: &TopicPartition, _: &mut ObservedLog| replicas.table.get(*at).is_err();
+            for (at, observed) in self.observed[index].extract_if(.., is_gone) {
                 // A leader may commit records and give up its replica in one step.
                 let theirs = acknowledged.iter().flatten().filter(|it| it.at == at);
                 let end = theirs.map(|it| end_of(&it.batch, it.base_offset)).max().unwrap_or(0);
@@ -192,7 +194,7 @@ impl Invariants {
         let at = partition.at();
         self.fill_damage(index, partition);
         let expected = self.expected.entry(at).or_default();
-        let observed = self.observed.entry((index, at)).or_default();
+        let observed = self.observed[index].entry(at).or_default();
         if observed.start != address.start {
             observed.restart(address.start);
         }
@@ -234,11 +236,11 @@ impl Invariants {
         observed.check_gaps(&expected.committed, gaps_end)?;
         // A leader keeps the former minimum until it has applied the image.
         let had_min_isr = !is_applied && observed.leader_state.is_some_and(|it| it.has_min_isr);
-        let minimum = image.topic(at.topic).map_or(usize::MAX, |it| it.insync_replicas_min());
+        let minimum = || image.topic(at.topic).map_or(usize::MAX, |it| it.insync_replicas_min());
         let leader_state = entry.map(|entry| LeaderState {
             epoch: entry.leader_epoch,
             high_watermark,
-            has_min_isr: had_min_isr || entry.isr.len() >= minimum,
+            has_min_isr: had_min_isr || entry.isr.len() >= minimum(),
         });
         if let Some(leader_state) = &leader_state {
             let leader = *expected.leaders.entry(leader_state.epoch).or_insert(address);
@@ -261,10 +263,10 @@ impl Invariants {
             if offset < self.committed(at).len() {
                 continue;
             }
-            let others = self.observed.iter().filter(|(key, _)| key.0 != index && key.1 == at);
-            let mut copies = others.filter_map(|(_, log)| *log.records.get(offset)?);
+            let others = self.observed.iter().enumerate().filter(|(other, _)| *other != index);
+            let mut copies = others.filter_map(|(_, logs)| *logs.get(&at)?.records.get(offset)?);
             let copy = copies.find(|record| Some(record.epoch) == epoch);
-            let ours = self.observed.get_mut(&(index, at));
+            let ours = self.observed[index].get_mut(&at);
             if let Some(record) = ours.and_then(|log| log.records.get_mut(offset)) {
                 *record = copy;
             }
@@ -272,10 +274,14 @@ impl Invariants {
     }
 
     /// Checks every replica that could be elected now: alive, unfenced, and in the ISR or eligible. Only the machine `acted`
-    /// can have changed its producer state since the last check.
+    /// can have changed since the last check, so the others are checked only if the demands on them have changed.
     fn check_electable(&mut self, machines: &[Machine], acted: usize) -> CheckResult {
         let mut has_failed = [None; BROKERS_MAX];
-        for (at, expected) in &self.expected {
+        let damaged = std::array::from_fn(|it| machines.get(it).is_some_and(|it| it.is_damaged));
+        let before = std::mem::replace(&mut self.electable_in, (Arc::clone(&self.image), damaged));
+        let is_same_cluster = Arc::ptr_eq(&before.0, &self.image) && before.1 == damaged;
+        for (at, expected) in &mut self.expected {
+            let has_same_demands = !expected.take_has_changed() && is_same_cluster;
             let Some(entry) = self.image.partition(*at) else { continue };
             if entry.unclean_epoch > expected.last_unclean() {
                 // The loss is known only when the elected leader takes over.
@@ -287,7 +293,8 @@ impl Invariants {
                 && self.before_recovery.partition(*at).is_some_and(|before| {
                     expected.committed.last().is_none_or(|last| last.epoch <= before.leader_epoch)
                 });
-            for broker in entry.isr.iter().chain(&entry.eligible) {
+            let electable = entry.isr.iter().chain(&entry.eligible);
+            for broker in electable.filter(|it| !has_same_demands || index_of(**it) == acted) {
                 let Some(known) = self.image.broker(*broker).filter(|it| !it.fenced) else {
                     continue;
                 };
@@ -300,7 +307,7 @@ impl Invariants {
                     continue;
                 }
                 let mut none = ObservedLog::default();
-                let observed = self.observed.get_mut(&(index, *at)).unwrap_or(&mut none);
+                let observed = self.observed[index].get_mut(at).unwrap_or(&mut none);
                 observed.compare(&expected.committed);
                 // This broker may not know yet that the topic is `replicated`.
                 let may_be_unsynced = expected.may_lose || is_recovered;
@@ -356,8 +363,8 @@ impl Invariants {
             let last = log.records.iter().flatten().next_back()?.epoch;
             Some((at, led.map(|((_, epoch), _)| *epoch).fold(last, LeaderEpoch::max)))
         };
-        let logs = self.observed.iter().filter(|((index, _), _)| *index == machine.index);
-        let logs = logs.filter_map(|((_, at), log)| last_epoch(*at, log)).collect();
+        let logs = self.observed[machine.index].iter();
+        let logs = logs.filter_map(|(at, log)| last_epoch(*at, log)).collect();
         self.found.entry(machine.index).or_default().started(machine, logs);
     }
 
@@ -369,7 +376,7 @@ impl Invariants {
     /// These logs were compacted.
     pub fn rewritten(&mut self, index: usize, partitions: &[TopicPartition]) {
         for at in partitions {
-            self.observed.entry((index, *at)).or_default().reread();
+            self.observed[index].entry(*at).or_default().reread();
         }
     }
 
@@ -416,7 +423,7 @@ impl Invariants {
 
     /// The records of the partition's replica on this machine, as of the last check.
     pub fn observed(&self, index: usize, at: TopicPartition) -> Option<&ObservedLog> {
-        self.observed.get(&(index, at))
+        self.observed[index].get(&at)
     }
 
     /// The number of leader epochs in which a replica led.
@@ -432,7 +439,7 @@ impl Invariants {
         entry.isr.len() == entry.replicas.len()
             && !(entry.awaits_sync && image.topic(at.topic).is_some_and(|topic| is_synced(topic)))
             && entry.brokers().all(|broker| {
-                let observed = self.observed.get_mut(&(index_of(broker), at));
+                let observed = self.observed[index_of(broker)].get_mut(&at);
                 observed.is_some_and(|observed| {
                     observed.compare(committed);
                     (observed.matching, observed.records.len())

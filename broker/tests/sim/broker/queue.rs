@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use thalweg_broker::cluster::MetadataIndex;
 use thalweg_broker::config::GroupSettings;
 use thalweg_broker::coordinator::{
     self, Answer, LedLogs, QueueCall, QueueRead, QueueReply, ShareStep, StepOutcome,
@@ -65,6 +66,8 @@ struct Awaited {
 pub struct QueueDriver {
     /// `None` until the first request.
     running: Option<Queue>,
+    /// The settings of the group, and the index of their image.
+    settings: Option<(MetadataIndex, GroupSettings)>,
     inputs: Vec<Input>,
     requesters: BTreeMap<RequestId, Requester>,
     /// All requests so far. The network may deliver a request twice, which no real connection does.
@@ -142,7 +145,9 @@ impl QueueDriver {
             self.running = Some(Queue::new(GROUP.to_owned(), context.rng.u64(..)));
         }
         let Some(mut queue) = self.running.take() else { return };
-        let settings = GroupSettings::of(image.group_configs().of(GROUP));
+        let known = self.settings.take().filter(|(index, _)| *index == image.index());
+        let (index, settings) = known
+            .unwrap_or_else(|| (image.index(), GroupSettings::of(image.group_configs().of(GROUP))));
         let logs = LedLogs { table: &broker.table, image, isolation: settings.isolation() };
         let state = QueueContext {
             now: broker.now,
@@ -169,7 +174,7 @@ impl QueueDriver {
         context.totals.note(Occurrence::DeletedJob, tally.lost);
         context.totals.note(Occurrence::PausedScan, tally.paused_scans);
         context.totals.note(Occurrence::Rescan, (tally.rescanned_bytes > 0).into());
-        self.running = Some(queue);
+        (self.running, self.settings) = (Some(queue), Some((index, settings)));
     }
 
     fn confirm_letters(&mut self, context: &mut ProcessContext<'_>) {
