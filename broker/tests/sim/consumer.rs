@@ -25,7 +25,7 @@ pub struct Consumer {
     sent: Option<(u64, Duration)>,
     next: Duration,
     /// Whether the last response had records, so that there may be more.
-    is_behind: bool,
+    pub is_behind: bool,
     /// Records that were read and not checked yet.
     read: Vec<Record>,
     /// An error that a consumer should get only if records were deleted or lost.

@@ -40,6 +40,7 @@ mod moves;
 mod network;
 mod observed_log;
 mod operator;
+mod pace;
 mod producer;
 mod queues;
 mod quorum;

@@ -172,6 +172,11 @@ impl Message {
         ) || matches!(self.body(), Some(Body::Shard(Request::SuspectOrphans(_))))
             || matches!(self.reply(), Some(Reply::Shard(Answer::Suspects(it))) if it.is_empty())
     }
+
+    /// Whether a client asks for the leader of a partition.
+    pub const fn is_lookup(&self) -> bool {
+        matches!(self, Self::ClientRequest(_, ClientRequest::FindLeader { .. }))
+    }
 }
 
 /// The short form in recorded histories.

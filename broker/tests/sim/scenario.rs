@@ -130,7 +130,9 @@ impl World {
             if self.plan.next().is_some_and(|due| due <= self.now)
                 && let Some(fault) = self.plan.take()
             {
-                if !self.inject(fault) {
+                let may_drop = self.now > self.pace.repetitions_until
+                    && self.totals.missing_faults(&[fault]).is_empty();
+                if !self.inject(fault) && !may_drop {
                     let is_time_critical = fault == Fault::SlowController;
                     let after = Duration::from_millis(if is_time_critical { 0 } else { 200 });
                     self.plan.postpone(self.now + after, fault);

@@ -23,6 +23,7 @@ use crate::mirrors::Migration;
 use crate::moves::{MovePlan, Stalls};
 use crate::network::{CONNECTION_TIMEOUT, Network};
 use crate::operator::Repair;
+use crate::pace::Pace;
 use crate::queues::QueueCourse;
 use crate::quorum::{Quorum, QuorumHandle};
 use crate::setup::Setup;
@@ -31,9 +32,6 @@ use crate::tiering::{TierOperation, TieringCourse};
 use crate::topic::TopicPlan;
 use crate::totals::{Occurrence, Totals};
 use crate::transactions::Transactions;
-
-/// Longest time between two polls of a process.
-const POLL_INTERVAL_US_MAX: u64 = 100_000;
 
 #[derive(Debug)]
 pub enum Event {
@@ -97,6 +95,7 @@ pub struct World {
     pub totals: Totals,
     pub partitions: Vec<TopicPartition>,
     pub theme: Theme,
+    pub pace: Pace,
     /// `None` until the topic exists.
     pub topic: Option<TopicPlan>,
     /// The topic acknowledges records before they are synced. If all in-sync replicas lose power together, it may lose them.
@@ -187,6 +186,7 @@ impl World {
             totals: Totals::default(),
             partitions: Vec::new(),
             theme,
+            pace: if setup.is_mixed { Pace::MIXED } else { Pace::NORMAL },
             topic: None,
             may_lose,
             is_disturbed: false,
@@ -334,15 +334,7 @@ impl World {
             }
             Event::Compact(_) => self.compact(to),
             Event::Heal(_) => self.heal(to),
-            Event::Poll(_) => {
-                self.run_process(to.node, None)?;
-                let writes_always = matches!(to.node, Node::Client(_)) && self.theme == Theme::Load;
-                let poll_interval_us_max = if writes_always { 5_000 } else { POLL_INTERVAL_US_MAX };
-                let next =
-                    self.now + Duration::from_micros(self.rng.u64(100..poll_interval_us_max));
-                self.add(next, event);
-                Ok(())
-            }
+            Event::Poll(_) => self.poll(to),
             _ => self.run_process(to.node, None),
         }
     }
@@ -394,7 +386,9 @@ impl World {
     }
 
     /// Hands the message, if any, to the process and then does all its work that is due.
-    fn run_process(&mut self, node: Node, message: Option<(Address, Message)>) -> CheckResult {
+    pub fn run_process(&mut self, node: Node, message: Option<(Address, Message)>) -> CheckResult {
+        let is_lookup = message.as_ref().is_some_and(|(_, message)| message.is_lookup());
+        let runs = self.pace.runs_after_lookups || !is_lookup;
         let mut outbox = Vec::new();
         match node {
             Node::Client(index) => {
@@ -431,6 +425,7 @@ impl World {
                         .map(|(began, _)| self.now.saturating_sub(began)),
                     has_duplicates: self.network.duplicated > 0,
                     has_transactions: self.transactions.is_some() || self.migration.is_some(),
+                    reservation_interval: self.pace.reservation_interval,
                     queue_limits: self.queue.as_ref().map(|queue| queue.plan.limits),
                     tiering: machine.tiering.as_ref(),
                     driver_defect: machine.driver_defect,
@@ -442,11 +437,13 @@ impl World {
                 if let Some((from, message)) = message {
                     process.receive(from, message, &mut context);
                 }
-                process.run(&mut context);
-                self.schedule_sync_event(index);
+                if runs {
+                    process.run(&mut context);
+                    self.schedule_sync_event(index);
+                    self.check_node(node)?;
+                }
             }
         }
-        self.check_node(node)?;
         // Drop messages that a process sent after its power had failed.
         if let Some(from) = self.address(node) {
             for outgoing in outbox {

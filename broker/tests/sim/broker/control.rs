@@ -13,9 +13,6 @@ use super::submissions::Purpose;
 use crate::defects::DriverDefect;
 use crate::machine::{broker_of, index_of};
 
-/// Interval in which a broker reserves producer ids.
-const RESERVATION_INTERVAL: Duration = Duration::from_millis(500);
-
 impl Process {
     /// Applies what the quorum has committed, and becomes the controller after a won election.
     pub(super) fn follow_quorum(&mut self) {
@@ -58,10 +55,10 @@ impl Process {
     }
 
     /// Reserves producer ids in clusters with a quorum. Unlike others, this request does harm if it is executed twice.
-    pub(super) fn reserve_producer_ids(&mut self) {
+    pub(super) fn reserve_producer_ids(&mut self, interval: Duration) {
         let (now, broker) = (self.clock.now(), self.broker);
         if now >= self.next_reservation && self.quorum.is_formed() {
-            self.next_reservation = now.plus(RESERVATION_INTERVAL);
+            self.next_reservation = now.plus(interval);
             let request = ControllerRequest::ReserveProducerIds { broker };
             self.submit(Purpose::ReserveProducerIds, &request);
         }

@@ -67,6 +67,8 @@ pub struct ProcessContext<'a> {
     /// Whether the network has delivered a message twice, which no real connection does.
     pub has_duplicates: bool,
     pub has_transactions: bool,
+    /// The time between two reservations of producer ids.
+    pub reservation_interval: Duration,
     /// `None` in a history without a queue.
     pub queue_limits: Option<Limits>,
     /// `None` in a history without tiered topics.
@@ -102,6 +104,8 @@ pub struct Process {
     dir: Arc<LogDir>,
     /// Identifies this start in the log directory and to the controller.
     pub mark: u64,
+    /// The true time at which it last did the work that was due.
+    pub ran_at: Duration,
     /// `None` once it was handed to `membership`.
     registration: Option<Registration>,
     registered_before_recovery: bool,
@@ -181,6 +185,7 @@ impl Process {
             incarnation,
             dir,
             mark,
+            ran_at: Duration::ZERO,
             driver_defect: machine.driver_defect,
             config: Arc::clone(&machine.config),
             metrics: Arc::clone(&machine.metrics),
@@ -436,6 +441,7 @@ impl Process {
 
     /// Does all work that is due.
     pub fn run(&mut self, context: &mut ProcessContext<'_>) {
+        self.ran_at = context.now;
         self.follow_quorum();
         if let Some((controller, mut host)) = self.controller() {
             controller.check_sessions(&mut host, context);
@@ -538,7 +544,7 @@ impl Process {
         self.run_tiering(image, context);
         self.stay_unfenced(epoch, image);
         self.settle_restart(epoch, image);
-        self.reserve_producer_ids();
+        self.reserve_producer_ids(context.reservation_interval);
     }
 
     fn run_tiering(&mut self, image: &Arc<Image>, context: &mut ProcessContext<'_>) {

@@ -17,9 +17,6 @@ use crate::world::World;
 /// Longer than any timer of the balancer.
 const QUIET: Duration = BALANCER.report_age_max.saturating_add(Duration::from_secs(1));
 
-/// The simulated time after which no history stays throttled.
-const THROTTLED_MAX: Duration = Duration::from_mins(4);
-
 impl World {
     /// Ends the operations. From now on the operator only restores the default settings, and removes brokers.
     pub fn end_operations(&mut self) {
@@ -32,7 +29,7 @@ impl World {
     pub fn restore_settings(&mut self) -> CheckResult {
         if self.moves.as_ref().is_none_or(|it| !it.has_ended) {
             // Some faults wait until all replicas are in sync, which a low throttle delays by minutes.
-            if self.now > THROTTLED_MAX {
+            if self.now > self.pace.throttled_max {
                 self.request(&change_setting(THROTTLE, None))?;
             }
             return Ok(());
