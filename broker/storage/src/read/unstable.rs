@@ -49,19 +49,23 @@ impl Unstable {
         self.change(|all| all.open.insert(transaction.first_offset, transaction));
     }
 
-    /// Call this in the order of the markers.
+    /// A repair may restore a marker that precedes known markers.
     pub(crate) fn end(&self, first_offset: Offset, marker_offset: Offset) {
         self.change(|Transactions { open, ended }| {
             open.remove(&first_offset);
             if planted(Defect::ReleaseAtUncommittedMarker) {
                 return;
             }
-            while ended.back().is_some_and(|last| last.first_offset >= first_offset) {
-                ended.pop_back();
+            let place = ended.partition_point(|it| it.marker_offset <= marker_offset);
+            let later = ended.split_off(place);
+            for next in std::iter::once(Ended { first_offset, marker_offset }).chain(later) {
+                while ended.back().is_some_and(|last| last.first_offset >= next.first_offset) {
+                    ended.pop_back();
+                }
+                let extended = if ended.len() < ENDED_MAX { None } else { ended.pop_back() };
+                let first_offset = extended.unwrap_or(next).first_offset;
+                ended.push_back(Ended { first_offset, ..next });
             }
-            let extended = if ended.len() < ENDED_MAX { None } else { ended.pop_back() };
-            let first_offset = extended.map_or(first_offset, |last| last.first_offset);
-            ended.push_back(Ended { first_offset, marker_offset });
         });
     }
 

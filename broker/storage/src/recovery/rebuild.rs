@@ -112,7 +112,7 @@ impl Log {
         Ok(index)
     }
 
-    /// Lets the abort markers that may be uncommitted hold back the last stable offset, as they did before the start. A
+    /// Lets the abort markers that may be uncommitted hold back the last stable offset, after a start or a repair. A
     /// deposed leader may have aborted a transaction that then commits. Commit markers need not hold: they are final.
     pub(super) fn hold_uncommitted_aborts(&self) -> io::Result<()> {
         let committed = self.shared.dir.high_watermark(self.partition()).unwrap_or(Offset::ZERO);

@@ -102,13 +102,16 @@ impl Log {
         if marks.is_empty() {
             return Ok(());
         }
-        let _exclusive = shared.exchange();
+        let exclusive = shared.exchange();
         let last_append = TimestampMs::new(shared.last_append.load(Ordering::Acquire));
         self.remove_state_after(&marks).and_then(|()| self.load_producers(last_append)).map_err(
             |error| self.failed("read the producers of", &shared.partition_dir.path, error),
         )?;
         self.publish_producers();
-        Ok(())
+        // The aborted indexes that the next step rebuilds are saved only without this lock.
+        drop(exclusive);
+        self.hold_uncommitted_aborts()
+            .map_err(|error| self.failed("read the aborts of", &shared.partition_dir.path, error))
     }
 
     /// Removes the snapshots and aborted indexes that lack the batches of the rising `marks`, and

@@ -36,6 +36,17 @@ fn assert_doubted(bench: &Bench) {
     assert_eq!(bench.committed(3).unwrap(), [3]);
 }
 
+fn repair_batch(bench: &mut Bench, intact: &Bench, at: Offset) {
+    let reader = bench.reader();
+    let log = RefCell::new(bench.log());
+    let with_log = |with: &mut dyn FnMut(&mut Log)| {
+        with(&mut log.borrow_mut());
+        true
+    };
+    let mut find = |_| Some(intact.reader().read_replica(at, 0, true).ok()?.into_bytes());
+    assert_eq!(repair(&reader, &with_log, at, &mut find, &|| true).unwrap(), 1);
+}
+
 #[test]
 fn rebuild_around_a_damaged_marker_fails_reads() {
     let (mut bench, kind) = aborted_then_committed();
@@ -55,17 +66,20 @@ fn marker_that_a_start_has_skipped_counts_after_repair() {
     bench.close();
     bench.restart(SimDisk::kill);
     assert_doubted(&bench);
-
-    let reader = bench.reader();
-    let log = RefCell::new(bench.log());
-    let with_log = |with: &mut dyn FnMut(&mut Log)| {
-        with(&mut log.borrow_mut());
-        true
-    };
-    let mut find =
-        |_| Some(intact.reader().read_replica(Offset::new(2), 0, true).ok()?.into_bytes());
-    assert_eq!(repair(&reader, &with_log, Offset::new(2), &mut find, &|| true).unwrap(), 1);
+    repair_batch(&mut bench, &intact, Offset::new(2));
     assert_eq!(bench.committed(0).unwrap(), [0, 3]);
+}
+
+/// Another leader may still replace the abort marker. The later transaction keeps its hold.
+#[test]
+fn repaired_abort_holds_the_last_stable_offset_until_it_is_committed() {
+    let ((mut bench, kind), (intact, _)) = (aborted_then_committed(), aborted_then_committed());
+    bench.disk.flip_bit(&bench.path(0, FileKind::Log), kind, 0).unwrap();
+    bench.restart(SimDisk::kill);
+    bench.store(&permitted(pair(3, 0), 0, 1));
+    bench.mark(pair(3, 0), 1, Commit);
+    repair_batch(&mut bench, &intact, Offset::new(2));
+    assert_eq!([2, 3, 6, 7].map(|committed| bench.last_stable(committed)), [1, 3, 5, 7]);
 }
 
 /// The lost records may have had the marker, so the next marker does not tell the outcome.
