@@ -57,6 +57,7 @@ fn write_log_starts<'a>(
 }
 
 /// Deletes the records below the leaders' log starts. The results have the order of `deletions`.
+/// A replica that would forget damaged batches for good asks for a new copy instead.
 pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, PartitionError>> {
     let mut done: Vec<_> = deletions.iter().map(Deletion::delete).collect();
     for (id, error) in write_log_starts(&deletions.iter().map(|it| &it.partition)) {
@@ -83,7 +84,14 @@ impl Deletion {
         let mut guard = partition.lock_log()?;
         partition.check_follows(*epoch)?;
         let log = partition.open(&mut guard)?;
-        let removed = log.delete_below((*log_start).min(log.log_end()));
+        let to = (*log_start).min(log.log_end());
+        if to > log.local_start() && partition.lacks_state_below(to) {
+            // No replica repairs deleted batches, so only a new copy brings their producers back.
+            // Until then the damage stays, also through a restart.
+            partition.request_copy();
+            return Ok(());
+        }
+        let removed = log.delete_below(to);
         // Read the log start even after an error, which may have occurred after the deletion: the leader deletes only
         // committed records.
         let log_start = partition.reader().local_start();
@@ -96,6 +104,11 @@ impl Deletion {
 }
 
 impl Partition {
+    /// Whether the state of producers and transactions lacks damaged batches below `end`.
+    fn lacks_state_below(&self, end: Offset) -> bool {
+        self.reader.skipped_damage().iter().any(|range| range.from < end)
+    }
+
     /// Applies retention without regard to segments, for a full disk. A follower does so itself:
     /// its leader may have space, and then keeps whole segments. It needs current settings for
     /// that, because once it is elected, all replicas delete up to its log start.

@@ -151,6 +151,7 @@ impl Partition {
         self.step(&Input::Truncated { log: self.log_state() }, |_| {})?;
         drop(guard);
         reset?;
+        self.end_repair();
         Ok(self.position())
     }
 

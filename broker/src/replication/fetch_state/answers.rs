@@ -160,9 +160,10 @@ impl FetchState {
     }
 }
 
-/// Whether the leader knows the whole position. Ignores checksum and damage, which are only sent to compare the
-/// histories.
+/// Whether the leader knows the whole position. Ignores the checksum, which is only sent to compare the histories, and the
+/// end of a request for a new copy.
 fn is_known(last_sent: &ReplicaPosition, now: &ReplicaPosition) -> bool {
-    let ReplicaPosition { last_checksum, is_damaged, .. } = *last_sent;
+    let last_checksum = last_sent.last_checksum;
+    let is_damaged = last_sent.is_damaged || now.is_damaged;
     *last_sent == ReplicaPosition { last_checksum, is_damaged, ..*now }
 }

@@ -153,7 +153,8 @@ impl Attempt {
                 break;
             }
             let is_committed = range.next_good <= self.partition.high_watermark();
-            self.partition.set_lost(range, matches!(search, Search::Lost));
+            let is_lost = matches!(search, Search::Lost);
+            self.partition.set_lost(range, is_lost);
             let failure = match search {
                 Search::Found { broker, .. } => {
                     self.hand_over(Some(broker)).await;
@@ -175,6 +176,9 @@ impl Attempt {
             };
             if !is_committed {
                 self.hand_over_uncommitted(range).await;
+            } else if is_lost && self.partition.wants_copy() {
+                // The others have deleted the records, and only a follower gets a new copy.
+                self.hand_over(None).await;
             }
             first_failure.get_or_insert((range, failure));
         }

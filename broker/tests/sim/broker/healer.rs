@@ -59,7 +59,7 @@ pub fn heal(
     elections
 }
 
-/// Repairs the segment that contains the range. Returns the broker that has the records.
+/// Repairs the segment that contains the range. Returns the broker that should lead instead of this broker.
 fn attempt(
     partition: &Partition,
     entry: &PartitionEntry,
@@ -77,6 +77,9 @@ fn attempt(
         return None;
     }
     partition.set_lost(range, is_lost);
+    if is_lost && partition.wants_copy() {
+        return entry.isr.iter().copied().find(|it| *it != peers.me);
+    }
     let Search::Found(source, _) = found else { return None };
     let mut find = |range| match search(range) {
         Search::Found(_, records) => Some(records),

@@ -81,6 +81,31 @@ fn undecided_follower_is_copied_again() {
     assert!(follower.log_end() == 2 && !follower.partition.is_damaged());
 }
 
+/// No replica repairs deleted records, so the follower would never learn the sequence of the skipped batch.
+#[test]
+fn follower_is_copied_again_instead_of_deleting_a_skipped_batch() {
+    let (leader, follower) = committed_pair();
+    let mut follower = restart_flipped(&follower, SEQUENCE_BYTE);
+    leader.lead(2, &[1]);
+    leader.partition.delete_below(None).unwrap();
+    for restarts in [true, false] {
+        follower.follow(&leader, 2);
+        assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
+        assert!(follower.partition.wants_copy());
+        if restarts {
+            follower.disk.kill();
+            let settings = Settings::clone(&follower.partition.settings());
+            follower = Node::start(follower.disk.clone(), 2, &settings).unwrap();
+        }
+    }
+    // The new epoch ends the leader's proposal to add the follower to the ISR.
+    leader.lead(3, &[1]);
+    follower.follow(&leader, 3);
+    assert_eq!(follower.fetch(&leader), HistoryCheck::StartOver { at: Offset::new(2) });
+    follower.lead(4, &[2]);
+    assert_eq!(follower.append(2).unwrap().base_offset, Some(Offset::new(2)));
+}
+
 #[test]
 fn late_repair_holds_back_only_the_affected_producer() {
     let (leader, follower) = committed_pair();
