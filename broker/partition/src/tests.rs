@@ -362,7 +362,8 @@ fn high_watermark_is_never_below_the_log_start() {
     // The log is synced, but the replica was not notified yet.
     follower.partition.reader().sync().unwrap();
     assert_eq!((follower.high_watermark(), log_start), (0, Offset::new(1)), "vacuous");
-    follower.disk.fail_write(1);
+    // The checkpoint is written after the snapshot of the producers.
+    follower.disk.fail_write(2);
     let (partition, epoch) = (Arc::clone(&follower.partition), LeaderEpoch::new(1));
     let deleted = delete_as_leaders(&[Deletion { partition, epoch, log_start }]).remove(0);
     assert!(matches!(deleted, Err(PartitionError::Offline { .. })), "vacuous: {deleted:?}");
