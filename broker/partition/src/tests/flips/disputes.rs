@@ -83,7 +83,7 @@ fn undecided_follower_is_copied_again() {
 
 /// No replica repairs deleted records, so the follower would never learn the sequence of the skipped batch.
 #[test]
-fn follower_is_copied_again_instead_of_deleting_a_skipped_batch() {
+fn follower_is_copied_again_if_a_skipped_batch_is_deleted() {
     let (leader, follower) = committed_pair();
     let mut follower = restart_flipped(&follower, SEQUENCE_BYTE);
     leader.lead(2, &[1]);

@@ -72,7 +72,7 @@ fn marker_that_a_start_has_skipped_counts_after_repair() {
 
 /// Another leader may still replace the abort marker. The later transaction keeps its hold.
 #[test]
-fn repaired_abort_holds_the_last_stable_offset_until_it_is_committed() {
+fn repaired_abort_holds_readers_back_until_it_is_committed() {
     let ((mut bench, kind), (intact, _)) = (aborted_then_committed(), aborted_then_committed());
     bench.disk.flip_bit(&bench.path(0, FileKind::Log), kind, 0).unwrap();
     bench.restart(SimDisk::kill);
