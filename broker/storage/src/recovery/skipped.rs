@@ -99,17 +99,16 @@ impl Log {
         if planted(Defect::KeepStateAfterRepair) {
             return Ok(());
         }
-        if marks.is_empty() {
-            return Ok(());
+        if !marks.is_empty() {
+            let _exclusive = shared.exchange();
+            let last_append = TimestampMs::new(shared.last_append.load(Ordering::Acquire));
+            let loaded =
+                self.remove_state_after(&marks).and_then(|()| self.load_producers(last_append));
+            let folder = &shared.partition_dir.path;
+            loaded.map_err(|error| self.failed("read the producers of", folder, error))?;
+            self.publish_producers();
         }
-        let exclusive = shared.exchange();
-        let last_append = TimestampMs::new(shared.last_append.load(Ordering::Acquire));
-        self.remove_state_after(&marks).and_then(|()| self.load_producers(last_append)).map_err(
-            |error| self.failed("read the producers of", &shared.partition_dir.path, error),
-        )?;
-        self.publish_producers();
-        // The aborted indexes that the next step rebuilds are saved only without this lock.
-        drop(exclusive);
+        // Even without marks: a start that had a later snapshot could not read a damaged marker.
         self.hold_uncommitted_aborts()
             .map_err(|error| self.failed("read the aborts of", &shared.partition_dir.path, error))
     }
