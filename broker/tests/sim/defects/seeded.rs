@@ -124,7 +124,7 @@ fn defects_of_transactions_are_caught() {
             (Product(Defect::CompactMarkerOfAbsentReplica), Theme::Absence, 0, "a reader gets"),
             (Product(Defect::SearchAbortsInOneSegment), Theme::Absence, 1, "has removed Record"),
             (Product(Defect::CompactOpenTransaction), Theme::Absence, 0, "has removed Record"),
-            (Product(Defect::StartOverWithoutMarkers), Theme::Deletions, 13, "a replay ends with"),
+            (Product(Defect::StartOverWithoutMarkers), Theme::Deletions, 28, "a replay ends with"),
         ],
     );
 }
