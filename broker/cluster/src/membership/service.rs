@@ -355,7 +355,9 @@ impl ControllerService {
         if let Some(objection) = admission.objection(&self.image()) {
             return Break(objection);
         }
-        self.fence_crashed().await;
+        if let Err(error) = self.fence_crashed().await {
+            return Continue(Err(error));
+        }
         let result = self.options.metadata.submit_as(id, request, timeout).await;
         // A quarantine has to apply to the new start before that is unfenced.
         self.submit_all(self.due()).await;
@@ -365,16 +367,22 @@ impl ControllerService {
         Continue(result)
     }
 
-    /// Fences the brokers that ended together with the controller.
-    async fn fence_crashed(&self) {
+    /// Fences the brokers that ended together with the controller. Fails if this broker does not lead the voters yet:
+    /// it may be elected at any moment, and must not register a broker before the fences.
+    async fn fence_crashed(&self) -> Result<(), MetadataError> {
         let image = self.image();
-        let Some(start) = ColdStart::of(&image, self.metadata().incarnation()) else { return };
+        let Some(start) = ColdStart::of(&image, self.metadata().incarnation()) else {
+            return Ok(());
+        };
         let examined: Vec<_> = start.to_examine.iter().map(|it| self.examine(it)).collect();
-        let Some(request) = start.request(join_all(examined).await) else { return };
-        if let Err(error) = self.metadata().submit(request, REQUEST_TIMEOUT).await {
+        let Some(request) = start.request(join_all(examined).await) else { return Ok(()) };
+        match self.metadata().submit(request, REQUEST_TIMEOUT).await {
+            Err(error) if error.is_lost_lead() => return Err(error),
             // They are then fenced one by one, and elections may have to wait for more replicas.
-            tracing::warn!(%error, "cannot fence the brokers that have crashed");
+            Err(error) => tracing::warn!(%error, "cannot fence the brokers that have crashed"),
+            Ok(_) => {}
         }
+        Ok(())
     }
 
     /// Removes a broker. The check counts towards the timeout.
