@@ -177,6 +177,10 @@ impl Invariants {
             return Ok(());
         };
         self.led.entry((at, epoch)).or_insert((index, now));
+        if self.image.partition(at).is_some_and(|entry| entry.unclean_epoch > epoch) {
+            // A leader watches only its electable followers. An unclean election gives up its further records.
+            return Ok(());
+        }
         let mut later = self.led.range((at, epoch)..).take_while(|((other, _), _)| *other == at);
         let next = later.find(|(_, (leader, since))| *leader != index && *since + LEASE_MAX <= now);
         ensure(next.is_none() || !process.may_write_alone(at, time_of_process), || {
