@@ -375,7 +375,7 @@ impl Fetcher {
             let mut buffer = self.shared.buffer();
             for one in &wanted {
                 if let Some(state) = buffer.partitions.get_mut(one.slot) {
-                    state.fetch_sent(one.offset);
+                    state.fetch_sent(one.generation, one.offset);
                 }
             }
         }
@@ -451,12 +451,9 @@ impl Fetcher {
         }
     }
 
-    /// Looks up a partition's start offset again.
-    fn seek_anew(&self, slot: usize, start: StartAt) {
-        let mut buffer = self.shared.buffer();
-        let Some(state) = buffer.partitions.get_mut(slot) else {
-            return;
-        };
+    /// Looks up a partition's start offset again. The caller keeps the fetch buffer locked from its
+    /// decision on, so that the lookup cannot undo a seek.
+    fn seek_anew(&self, slot: usize, state: &mut PartitionState, start: StartAt) {
         state.in_flight = Some(state.generation);
         let (topic, partition, generation) =
             (state.topic.clone(), state.partition, state.generation);

@@ -63,8 +63,12 @@ impl PartitionState {
         }
     }
 
-    /// Notes that a fetch from `offset` was sent.
-    pub(crate) fn fetch_sent(&mut self, offset: Offset) {
+    /// Notes that a fetch from `offset` was sent. A fetch that was planned before a seek does not
+    /// count: its response is discarded, so the partition would wait forever.
+    pub(crate) fn fetch_sent(&mut self, generation: u64, offset: Offset) {
+        if self.generation != generation {
+            return;
+        }
         if self.in_flight == Some(self.generation) {
             self.prefetch = Some(Prefetch::Requested { next: offset });
         } else {
@@ -118,7 +122,7 @@ mod tests {
         let topic = TopicName::new("events").unwrap();
         let mut state =
             PartitionState::new(&topic, TopicId::NONE, PartitionIndex::new(0), at(40), None);
-        state.fetch_sent(at(40));
+        state.fetch_sent(0, at(40));
         assert_eq!((state.in_flight, state.prefetch), (Some(0), None));
         state
     }
@@ -128,7 +132,7 @@ mod tests {
         let mut state = asked();
         assert!(state.prefetch_from(0, at(49), EPOCH));
         assert_eq!(state.next_prefetch(), Some((at(49), EPOCH)));
-        state.fetch_sent(at(49));
+        state.fetch_sent(0, at(49));
         assert_eq!(
             (state.next_prefetch(), state.needs_fetch()),
             (None, false),

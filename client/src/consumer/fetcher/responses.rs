@@ -18,7 +18,7 @@ use crate::error::{CallError, ConsumeError};
 /// reading.
 const LAGGING_GRACE: Duration = Duration::from_secs(5);
 
-/// Work that remains after the fetch buffer was unlocked.
+/// Work that remains after the response for a partition was applied.
 enum Next {
     Nothing,
     Refresh,
@@ -90,12 +90,7 @@ impl Fetcher {
             if let Some(broker) = self.brokers.get_mut(&fetch.address).filter(|_| brings) {
                 broker.next_slot = one.slot + 1;
             }
-            let next = self.take(one, response);
-            match next {
-                Next::Nothing => {}
-                Next::Refresh => self.refresh.want(),
-                Next::SeekAnew(start) => self.seek_anew(one.slot, start),
-            }
+            self.take(one, response);
         }
     }
 
@@ -103,17 +98,22 @@ impl Fetcher {
         &mut self,
         requested: &RequestedPartition,
         response: Option<(TopicId, FetchedPartition)>,
-    ) -> Next {
+    ) {
         let shared = self.shared.clone();
         let mut buffer = shared.buffer();
         if current(&mut buffer, requested).is_none() {
-            return Next::Nothing;
+            return;
         }
         let next = self.take_current(&mut buffer, requested, response);
-        if let Some(state) = buffer.partitions.get_mut(requested.slot) {
-            state.promote_prefetch(requested.generation);
+        let Some(state) = buffer.partitions.get_mut(requested.slot) else {
+            return;
+        };
+        state.promote_prefetch(requested.generation);
+        match next {
+            Next::Nothing => {}
+            Next::Refresh => self.refresh.want(),
+            Next::SeekAnew(start) => self.seek_anew(requested.slot, state, start),
         }
-        next
     }
 
     fn take_current(

@@ -14,7 +14,7 @@ use thalweg_protocol::{
 use tokio::task::unconstrained;
 use tokio::time::advance;
 
-use super::super::fetch_buffer::Activity;
+use super::super::fetch_buffer::{Activity, FetchBuffer, PartitionStart};
 use super::*;
 use crate::config::ClientOptions;
 use crate::connection::{Connection, Reply, TestPeer, hello};
@@ -211,6 +211,43 @@ async fn prefetches_share_free_memory() {
     let late = world.turn();
     assert_eq!(places(&late), [(4, 0)]);
     assert_eq!(sum(&late), 768 * KIB - buffered - asked, "the rest, beside {buffered}");
+}
+
+/// The handle and the group's task run on other threads, so each of their changes may come between
+/// the choice of the partitions and the request.
+#[tokio::test(start_paused = true)]
+async fn partition_is_read_after_a_change_while_its_fetch_is_planned() {
+    const TO: Offset = Offset::new(7);
+    let seek: fn(&mut FetchBuffer) = |buffer| buffer.restart(0, TO, Activity::Reading);
+    let assign_again: fn(&mut FetchBuffer) = |buffer| {
+        buffer.drop_partitions(&[0]);
+        buffer.begin(&PartitionStart {
+            topic: buffer.partitions[0].topic.clone(),
+            id: TOPIC,
+            partition: PartitionIndex::new(0),
+            at: TO,
+            last_epoch: LeaderEpoch::UNCHECKED,
+            origin: None,
+            stop: None,
+            committed: None,
+        });
+    };
+    for change in [seek, assign_again] {
+        for is_prefetch in [false, true] {
+            let mut world = World::new(1, 1 << 20, 64 * KIB);
+            let _arriving = is_prefetch.then(|| {
+                let first = world.turn();
+                world.prefetch_from(0, 1);
+                first
+            });
+            let image = world.fetcher.router.image();
+            let (destination, due) = world.fetcher.wanted(&image, now()).pop_first().unwrap();
+            change(&mut world.fetcher.shared.buffer());
+            world.fetcher.send_fetch(&destination, due, 64 * KIB, now());
+            let fetches = places(&world.turn());
+            assert!(fetches.contains(&(0, TO.get())), "{fetches:?}, prefetch: {is_prefetch}");
+        }
+    }
 }
 
 /// Regression: while old metadata was being refreshed, the fetcher woke up constantly.
