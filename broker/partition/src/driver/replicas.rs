@@ -55,8 +55,8 @@ impl Partition {
         if check == HistoryCheck::Matches {
             if self.contradicts(position)? {
                 check = HistoryCheck::Contradicts;
-            } else if position.is_damaged && self.is_damaged() {
-                // Each log may have records that the other one lacks, so neither is dropped.
+            } else if position.is_damaged && self.may_repair_damage() {
+                // The follower may have the records that are damaged here, so it keeps its log.
                 let (name, broker) = (self.to_string(), follower.broker);
                 return Err(PartitionError::BothDamaged { name, broker });
             } else if !compares_deleted && !self.is_electable(follower.broker)? {

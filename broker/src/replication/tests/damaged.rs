@@ -170,7 +170,7 @@ fn follower_that_asks_for_a_copy_starts_over() {
 }
 
 #[test]
-fn two_damaged_logs_are_both_kept() {
+fn damaged_follower_is_kept_while_it_may_repair_its_leader() {
     let mut pair = Pair::new();
     damage(&pair.follower, 2);
     pair.follower.replica(partition(0)).request_copy();
