@@ -286,11 +286,11 @@ fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
         let forked = own
             .zip(stored)
             .filter(|(own, stored)| stored.last.is_some() && stored.last != own.last);
-        let (start, end) = if takes_writes && own_end < stored_end {
-            (own_end, stored_end)
-        } else if let Some((own, stored)) = forked.filter(|_| takes_writes) {
+        let (start, end) = if let Some((own, stored)) = forked.filter(|_| takes_writes) {
             // Both clusters may have uploaded, and the heads do not tell where their histories part.
-            (own.log_start.min(stored.log_start), own_end)
+            (own.log_start.min(stored.log_start), own_end.max(stored_end))
+        } else if takes_writes && own_end < stored_end {
+            (own_end, stored_end)
         } else {
             own.map(|head| (stored_end.max(head.log_start), head.saved_end))?
         };

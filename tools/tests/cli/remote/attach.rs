@@ -39,9 +39,9 @@ fn second_cluster_takes_over_only_when_told() {
     await_status(&original, "give each cluster its own prefix");
     produce(&original, "only on the disk");
     run(&original, "remote attach --yes")
-        .failed(1, &["history:0 from offset 1", "--ignore-catalog"]);
+        .failed(1, &["history:0 from offset 0", "--ignore-catalog"]);
     check_fields("remote attach", &json(&original, "remote attach --discard-local --dry-run"), &[]);
-    let warning = "may lose its own records at offset 1 of history:0";
+    let warning = "may lose its own records at offsets 0 to 1 of history:0";
     run(&original, "remote attach --discard-local").failed(2, &[warning]);
     let kept = json(&original, "remote attach --ignore-catalog --dry-run");
     assert_eq!((&kept["adopted"], &kept["replaced"]), (&json!(false), &json!([])));

@@ -194,9 +194,11 @@ fn catalog_replaces_records_of_a_leader_only_on_request() {
             let newest = Some((catalog.label().name, catalog.encode()));
             let order =
                 AttachOrder { newest, take_over: false, ignore_catalog: false, discard_local };
-            cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).is_ok()
+            cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false })
         };
-        assert_eq!((attach(false), attach(true)), (false, true), "{own_end}");
+        let refusal = attach(false).unwrap_err().to_string();
+        assert!(refusal.contains("t:0 from offset 0"), "{own_end}: {refusal}");
+        attach(true).unwrap();
     }
 }
 
