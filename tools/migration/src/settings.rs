@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use thalweg_base::config::{REMOTE_STORAGE_ENABLE, SCHEMA_REGISTRY, TopicOverrides, TopicSources};
+use thalweg_base::config::{
+    REGISTRY_TOPIC_SETTINGS, REMOTE_STORAGE_ENABLE, TopicOverrides, TopicSources,
+};
 use thalweg_client::DescribedTopic;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
@@ -27,15 +29,6 @@ const LEFT_OUT: [&str; 8] = [
     "min.insync.replicas",
 ];
 
-/// The settings of `_schemas` that neither the source nor a default for topics may weaken.
-const OF_REGISTRY: [(&str, &str); 5] = [
-    (CLEANUP_POLICY, "compact"),
-    ("durability", "synced"),
-    (REMOTE_STORAGE_ENABLE, "false"),
-    (SCHEMA_REGISTRY, "true"),
-    ("unclean.leader.election.enable", "false"),
-];
-
 static BUILT_IN: LazyLock<BTreeMap<&'static str, String>> = LazyLock::new(|| {
     TopicSources::default().describe().into_iter().map(|it| (it.key, it.value)).collect()
 });
@@ -57,7 +50,7 @@ impl Settings {
     pub(crate) fn of(topic: &str, source: &[Setting], chosen: &[(String, String)]) -> Self {
         let value = |name: &str| source.iter().find(|it| it.name == name).map(|it| &*it.value);
         let mut fixed: BTreeMap<_, _> = if topic == SCHEMAS_TOPIC {
-            OF_REGISTRY.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+            REGISTRY_TOPIC_SETTINGS.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
         } else {
             chosen.iter().cloned().collect()
         };

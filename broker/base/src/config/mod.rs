@@ -64,7 +64,7 @@ pub use tiering::TieringConfig;
 pub use topic::{REMOTE_STORAGE_ENABLE, TopicConfig};
 pub use topic_description::{DescribedSetting, SettingSource, TopicSources};
 pub use topic_entries::{ListEdit, TopicOverrides};
-pub use topic_extras::SCHEMA_REGISTRY;
+pub use topic_extras::{REGISTRY_TOPIC_SETTINGS, SCHEMA_REGISTRY};
 pub use topic_mirror::{MirrorSettings, MirrorState};
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,

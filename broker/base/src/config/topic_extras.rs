@@ -14,6 +14,15 @@ const FIRST_EPOCH_MAX: i32 = 2_000_000_000;
 /// The setting that gives `_schemas` to the built-in schema registry.
 pub const SCHEMA_REGISTRY: &str = "schema.registry";
 
+/// The settings of the registry's `_schemas` that neither a default for topics nor the source of a mirror may weaken.
+pub const REGISTRY_TOPIC_SETTINGS: [(&str, &str); 5] = [
+    ("cleanup.policy", "compact"),
+    ("durability", "synced"),
+    (super::REMOTE_STORAGE_ENABLE, "false"),
+    (SCHEMA_REGISTRY, "true"),
+    ("unclean.leader.election.enable", "false"),
+];
+
 pub(super) const FLUSH_MESSAGES: &str = "flush.messages";
 pub(super) const INTERNAL_SEGMENT_BYTES: &str = "internal.segment.bytes";
 pub(super) const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";

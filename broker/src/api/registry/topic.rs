@@ -7,7 +7,7 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use crate::api::{Failure, Services};
 use crate::cluster::NewTopic;
-use crate::config::SCHEMA_REGISTRY;
+use crate::config::REGISTRY_TOPIC_SETTINGS;
 
 /// Room for the largest schema with each byte escaped.
 pub(super) const BATCH_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -15,21 +15,14 @@ pub(super) const BATCH_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// A new leader reads the whole active segment, which is never compacted.
 const SEGMENT_BYTES: usize = 64 * 1024 * 1024;
 
-/// Sets all that no default for topics may weaken.
 fn new_topic() -> NewTopic {
-    let configs = [
-        ("cleanup.policy", "compact"),
-        ("durability", "synced"),
-        ("max.message.bytes", &BATCH_BYTES_MAX.to_string()),
-        ("remote.storage.enable", "false"),
-        (SCHEMA_REGISTRY, "true"),
-        ("segment.bytes", &SEGMENT_BYTES.to_string()),
-        ("unclean.leader.election.enable", "false"),
-    ];
+    let fixed = REGISTRY_TOPIC_SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let sizes = [("max.message.bytes", BATCH_BYTES_MAX), ("segment.bytes", SEGMENT_BYTES)];
+    let sizes = sizes.map(|(key, bytes)| (key.to_owned(), bytes.to_string()));
     NewTopic {
         name: SCHEMAS_TOPIC.to_owned(),
         partitions: Some(1),
-        configs: configs.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+        configs: fixed.into_iter().chain(sizes).collect(),
         ..NewTopic::default()
     }
 }

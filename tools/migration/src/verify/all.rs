@@ -174,7 +174,8 @@ impl Verification<'_> {
             part.notes
                 .extend(missing_beginning(start, source_start).map(|it| format!("{name}: {it}")));
             part.lag_records += source_end.since(end.max(source_start)).max(0);
-            part.records += compare_records(&mut logs, &mut place, end, is_compacted)
+            let common = start.max(source_start)..end;
+            part.records += compare_records(&mut logs, &mut place, common, is_compacted)
                 .await?
                 .map_err(different)?;
             if is_compacted {

@@ -1,6 +1,7 @@
 //! Compares the records of each offset that both sides still have.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use thalweg_operations::Failure;
 use thalweg_protocol::Offset;
@@ -36,15 +37,14 @@ impl Pending {
     }
 }
 
-/// Returns the number of equal records and markers below `end`, or the first difference. The
+/// Returns the number of equal records and markers at these offsets, or the first difference. The
 /// mirror may lack records only if the topic is compacted.
 pub(super) async fn compare_records(
     logs: &mut Logs<'_>,
     place: &mut Place,
-    end: Offset,
+    Range { start, end }: Range<Offset>,
     is_compacted: bool,
 ) -> Result<Result<u64, String>, Failure> {
-    let start = logs.common_start(place).await?;
     let pending =
         |side| Pending { cursor: Cursor::new(side, start, end), records: VecDeque::new() };
     let (mut theirs, mut ours, mut equal) = (pending(Side::Source), pending(Side::Mirror), 0);
