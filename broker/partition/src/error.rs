@@ -97,7 +97,7 @@ pub enum PartitionError {
          try again, and start the brokers of the other replicas if they are down"
     )]
     Repairing { name: String, offset: Offset },
-    /// A damaged follower asks for a new copy, but may have records that are damaged on the leader.
+    /// The logs of leader and follower both have damaged ranges.
     #[error(
         "{name}: the logs of this leader and of broker {broker} are both damaged: neither is dropped, for each may have what the \
          other lacks; `thalweg log verify` tells where"

@@ -81,6 +81,8 @@ pub enum FollowerStep {
     Append(LeaderEpoch, ReplicaRecords),
     /// Delete records below this offset, as the leader has.
     Delete(LeaderEpoch, Offset),
+    /// Like `Delete`, after the leader has answered the request for a new copy with records.
+    DeleteWithoutCopy(LeaderEpoch, Offset),
     /// Truncate to the point where the histories diverge.
     Truncate(LeaderEpoch, EpochEnd),
     /// Delete everything and continue at this offset, with the leader's state for the records below.
@@ -105,6 +107,10 @@ impl FollowerStep {
                 let deletion = Deletion { partition: Arc::clone(partition), epoch, log_start };
                 let answers = delete_as_leaders(&[deletion]);
                 answers.into_iter().next().expect("one answer for each deletion")
+            }
+            Self::DeleteWithoutCopy(epoch, log_start) => {
+                partition.give_up_copy();
+                Self::Delete(epoch, log_start).execute(partition, now)
             }
             Self::Truncate(epoch, leaders) => partition.truncate_to(epoch, leaders, now),
             Self::StartOver(epoch, at, state) => partition.start_over(epoch, at, &state, now),

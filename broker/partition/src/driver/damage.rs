@@ -99,6 +99,10 @@ impl Partition {
         self.repair_state.locked().is_late = true;
     }
 
+    pub(crate) fn is_repair_late(&self) -> bool {
+        self.is_damaged() && self.repair_state.locked().is_late
+    }
+
     /// Whether a batch and the file of the leader epochs disagree, and either may be right.
     pub(crate) fn has_disputed_epoch(&self) -> bool {
         !self.reader.disputed_batches().is_empty()
@@ -139,6 +143,12 @@ impl Partition {
     /// takes this replica out of the ISR.
     pub fn request_copy(&self) {
         self.repair_state.locked().wants_copy = true;
+    }
+
+    /// Withdraws the request for a new copy, and lets deletions go on although they make this replica forget producers.
+    pub fn give_up_copy(&self) {
+        let mut state = self.repair_state.locked();
+        (state.wants_copy, state.may_forget_skipped) = (false, true);
     }
 
     pub fn wants_copy(&self) -> bool {

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::Reclaiming;
 use thalweg_storage::checkpoint::CheckpointError;
@@ -85,7 +86,7 @@ impl Deletion {
         partition.check_follows(*epoch)?;
         let log = partition.open(&mut guard)?;
         let to = (*log_start).min(log.log_end());
-        if to > log.local_start() && partition.lacks_state_below(to) {
+        if to > log.local_start() && partition.needs_copy_to_delete(to) {
             // No replica repairs deleted batches, so only a new copy brings their producers back.
             // Until then the damage stays, also through a restart.
             partition.request_copy();
@@ -104,9 +105,10 @@ impl Deletion {
 }
 
 impl Partition {
-    /// Whether the state of producers and transactions lacks damaged batches below `end`.
-    fn lacks_state_below(&self, end: Offset) -> bool {
+    /// Whether the state of producers and transactions lacks damaged batches below `end`, and a new copy may bring them back.
+    fn needs_copy_to_delete(&self, end: Offset) -> bool {
         self.reader.skipped_damage().iter().any(|range| range.from < end)
+            && !self.repair_state.locked().may_forget_skipped
     }
 
     /// Applies retention without regard to segments, for a full disk. A follower does so itself:

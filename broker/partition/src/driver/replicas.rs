@@ -52,17 +52,18 @@ impl Partition {
         if planted(Defect::KeepUncomparedProducers) {
             compares_deleted = true;
         }
+        let needs_copy = position.is_damaged && !self.serves_without_copy(position);
         if check == HistoryCheck::Matches {
             if self.contradicts(position)? {
                 check = HistoryCheck::Contradicts;
-            } else if position.is_damaged && self.may_repair_damage() {
-                // The follower may have the records that are damaged here, so it keeps its log.
+            } else if needs_copy && self.is_damaged() {
+                // Each log may have records that the other one lacks, so neither is dropped.
                 let (name, broker) = (self.to_string(), follower.broker);
                 return Err(PartitionError::BothDamaged { name, broker });
             } else if !compares_deleted && !self.is_electable(follower.broker)? {
                 // An electable replica has all committed records, and nothing else was deleted.
                 check = HistoryCheck::StartOver { at: log_start };
-            } else if position.is_damaged
+            } else if needs_copy
                 || self.copied_another_log(position)
                 || self.count(follower, position, now)?
             {
@@ -86,6 +87,14 @@ impl Partition {
             }
         }
         Ok(check)
+    }
+
+    /// Whether a follower that delays a deletion until its new copy has to go on without that copy, because this log stays
+    /// damaged. A follower with a disputed epoch cannot go on.
+    fn serves_without_copy(&self, position: &ReplicaPosition) -> bool {
+        position.log_start < self.reader.local_start()
+            && position.last_epoch != LeaderEpoch::UNCHECKED
+            && self.is_repair_late()
     }
 
     /// Refuses a follower that is not in this leader's image yet. It sends its position again only after a refusal or when

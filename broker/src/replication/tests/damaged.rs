@@ -72,9 +72,13 @@ fn damage(broker: &Broker, record: i64) {
 
 /// Repairs the only damaged range of `broker` in the first epoch. Returns the number of repaired offsets.
 fn repair(broker: &Broker, source: &Broker) -> u64 {
+    repair_in(1, broker, source)
+}
+
+fn repair_in(epoch: i32, broker: &Broker, source: &Broker) -> u64 {
     let (replica, source) = (broker.replica(partition(0)), source.replica(partition(0)));
     let mut find = |range: BadRange| {
-        let read = source.read_for_replica(LeaderEpoch::new(1), range.from, 1 << 20);
+        let read = source.read_for_replica(LeaderEpoch::new(epoch), range.from, 1 << 20);
         read.unwrap().map(Read::into_bytes)
     };
     replica.repair(replica.damage()[0].from, &mut find, &|| true).unwrap()
@@ -170,7 +174,7 @@ fn follower_that_asks_for_a_copy_starts_over() {
 }
 
 #[test]
-fn damaged_follower_is_kept_while_it_may_repair_its_leader() {
+fn two_damaged_logs_are_both_kept() {
     let mut pair = Pair::new();
     damage(&pair.follower, 2);
     pair.follower.replica(partition(0)).request_copy();
@@ -180,4 +184,25 @@ fn damaged_follower_is_kept_while_it_may_repair_its_leader() {
     pair.fetch(10);
     let reader = pair.follower.replica(partition(0)).reader().clone();
     assert_eq!((reader.log_end(), reader.bad_ranges().len()), (log_end, 1));
+}
+
+/// Otherwise damage that stays on the leader would keep the follower out of the ISR for good.
+#[test]
+fn follower_deletes_without_a_copy_if_its_leader_stays_damaged() {
+    let mut pair = Pair::new();
+    let (leader, follower) =
+        (pair.leader.replica(partition(0)), pair.follower.replica(partition(0)));
+    damage(&pair.follower, 1);
+    follower.request_copy();
+    damage(&pair.leader, 3);
+    leader.delete_below(Some(Offset::new(2))).unwrap();
+    pair.elect(2);
+    pair.leader.append(partition(0), b"later");
+    let offsets = || (follower.reader().local_start().get(), follower.reader().log_end().get());
+    pair.fetch(10);
+    assert_eq!(offsets(), (0, 5), "a repair of the leader would allow the copy");
+    leader.note_late_repair();
+    pair.fetch(10);
+    assert_eq!(offsets(), (2, 6));
+    assert_eq!(repair_in(2, &pair.leader, &pair.follower), 1, "the follower has kept its records");
 }

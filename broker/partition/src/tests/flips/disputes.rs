@@ -106,21 +106,18 @@ fn follower_is_copied_again_if_a_skipped_batch_is_deleted() {
     assert_eq!(follower.append(2).unwrap().base_offset, Some(Offset::new(2)));
 }
 
-/// Otherwise damage that stays on the leader would keep the follower out of the ISR for good.
 #[test]
-fn follower_is_copied_again_from_a_leader_whose_damage_is_lost() {
+fn follower_deletes_a_skipped_batch_once_it_gives_up_the_copy() {
     let (leader, follower) = committed_pair();
     let follower = restart_flipped(&follower, SEQUENCE_BYTE);
-    let leader = restart_flipped(&leader, SEQUENCE_BYTE);
     leader.lead(2, &[1]);
+    leader.partition.delete_below(None).unwrap();
     follower.follow(&leader, 2);
-    follower.partition.request_copy();
-    let position = follower.partition.position();
-    let refused = leader.partition.follower_fetched(follower.me, &position, leader.now());
-    assert!(matches!(refused, Err(PartitionError::BothDamaged { .. })), "{refused:?}");
-    leader.partition.set_lost(leader.partition.damage()[0], true);
-    assert_eq!(follower.fetch(&leader), HistoryCheck::StartOver { at: Offset::ZERO });
-    assert!(!follower.partition.wants_copy());
+    follower.fetch(&leader);
+    assert!(follower.partition.wants_copy(), "vacuous");
+    follower.partition.give_up_copy();
+    assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
+    assert_eq!(follower.partition.reader().local_start(), Offset::new(2));
 }
 
 #[test]
