@@ -1,6 +1,6 @@
 //! Repairs the damaged logs of a broker in place, with the records of other replicas.
 
-use thalweg_broker::base::ManualClock;
+use thalweg_broker::base::{Clock, ManualClock};
 use thalweg_broker::cluster::{ControllerRequest, Image, Partition as PartitionEntry};
 use thalweg_broker::partition::Partition;
 use thalweg_protocol::BrokerId;
@@ -30,15 +30,14 @@ pub fn heal(
         let Some((topic, entry)) = image.topic(at.topic).zip(image.partition(at)) else { continue };
         if let Some(&range) = partition.damage().first() {
             let source = attempt(&partition, entry, range, peers, totals);
-            if let Some(leader) =
-                source.filter(|it| entry.leader == peers.me && entry.isr.contains(it))
-            {
-                elections.push(ControllerRequest::Elect {
-                    partitions: vec![at],
-                    leader,
-                    unclean: false,
-                });
-            }
+            let successor = source.filter(|it| entry.leader == peers.me && entry.isr.contains(it));
+            let furthest = || partition.follower_stopped_by(range, clock.now());
+            let elected = successor.or_else(|| furthest().filter(|_| source.is_none()));
+            elections.extend(elected.map(|leader| ControllerRequest::Elect {
+                partitions: vec![at],
+                leader,
+                unclean: successor.is_none(),
+            }));
             let attempts = repair_attempts.entry(at).or_default();
             *attempts += 1;
             let wants_copy = partition.wants_copy();
@@ -77,10 +76,11 @@ fn attempt(
         return None;
     }
     partition.set_lost(range, is_lost);
-    if is_lost && partition.wants_copy() {
-        return entry.isr.iter().copied().find(|it| *it != peers.me);
-    }
-    let Search::Found(source, _) = found else { return None };
+    let Search::Found(source, _) = found else {
+        let is_committed = range.next_good <= partition.high_watermark();
+        let hands_over = !is_committed || (is_lost && partition.wants_copy());
+        return entry.isr.iter().copied().find(|it| hands_over && *it != peers.me);
+    };
     let mut find = |range| match search(range) {
         Search::Found(_, records) => Some(records),
         Search::Lost | Search::Unknown => None,
