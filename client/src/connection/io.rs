@@ -101,7 +101,7 @@ impl Task {
         // Set the flag first: a caller that retries at once must not get this connection again.
         self.ended.store(true, Ordering::Release);
         drop(stream);
-        self.fail(&end);
+        self.fail(&end).await;
     }
 
     async fn serve(&mut self, reader: &mut ReadHalf<'_>, writer: &mut WriteHalf<'_>) -> End {
@@ -148,7 +148,7 @@ impl Task {
     }
 
     /// Fails all pending requests.
-    fn fail(mut self, end: &End) {
+    async fn fail(mut self, end: &End) {
         self.outgoing.close();
         let address = self.state.address.to_string();
         let reason = match end {
@@ -177,7 +177,8 @@ impl Task {
             // The caller may have stopped waiting.
             let _ = request.answer.send(Err(error));
         }
-        while let Ok(outgoing) = self.outgoing.try_recv() {
+        // Unlike `try_recv`, this waits for a request that another thread is adding just now.
+        while let Some(outgoing) = self.outgoing.recv().await {
             let error = lost(&address, outgoing.api, &reason, false);
             let _ = outgoing.answer.send(Err(error));
         }

@@ -160,6 +160,8 @@ impl Producer {
     /// at most until the delivery timeout.
     ///
     /// Returns the failures since the last flush, whether or not their receipts were awaited.
+    /// Clones share these failures, and only one flush reports each. Tasks that flush at the same
+    /// time learn the fate of their own records from the receipts.
     pub async fn flush(&self) -> Result<(), FlushError> {
         self.shared.flush().await
     }

@@ -75,18 +75,19 @@ impl FetchBuffer {
     /// application keeps the record it is working on until its next call; then
     /// [`Self::is_released`] is true.
     pub(crate) fn revoke(&mut self, slots: &[usize], event: GroupEvent) {
+        self.drop_partitions(slots);
         for slot in slots {
-            self.end(*slot, Activity::Gone);
             if let Some(state) = self.partitions.get_mut(*slot) {
-                state.progress.end();
                 state.is_event_pending = self.wants_events;
             }
         }
         self.push_event(event, slots.to_vec());
     }
 
-    /// Drops partitions at once, without waiting for the application to release them.
+    /// Drops partitions at once, without waiting for the application to release them. The group may
+    /// assign others, so reading does not end before [`Self::set_open`] says so.
     pub(crate) fn drop_partitions(&mut self, slots: &[usize]) {
+        self.is_open = true;
         for slot in slots {
             self.end(*slot, Activity::Gone);
             if let Some(state) = self.partitions.get_mut(*slot) {
@@ -213,6 +214,17 @@ mod tests {
             _ => "other",
         };
         items.map(name).collect()
+    }
+
+    /// The group's task decides only after its listener has run whether reading goes on.
+    #[test]
+    fn lost_partition_does_not_end_reading() {
+        let mut buffer = FetchBuffer::default();
+        let slot = assign(&mut buffer, 0);
+        buffer.set_open(false);
+        buffer.drop_partitions(&[slot]);
+        items(&mut buffer);
+        assert!(!buffer.is_over());
     }
 
     #[test]

@@ -207,8 +207,7 @@ impl Worker {
         loop {
             self.work();
             if self.has_ended() {
-                self.end();
-                return;
+                return self.end().await;
             }
             let is_closing = self.closing.as_ref().is_some_and(Closing::is_last);
             tokio::select! {
@@ -233,10 +232,11 @@ impl Worker {
         self.execute(effects);
         self.check_polls(now);
         self.release_finished(now);
-        self.find_coordinator(now);
         self.send_heartbeat(now);
         self.fetch_offsets(now);
         self.commit_due(now);
+        // Without a membership, only a queued commit needs the coordinator.
+        self.find_coordinator(now);
         self.continue_closing(now);
         if let Some(at) = self.member.as_ref().and_then(Member::wake_at) {
             // Without a coordinator, a due heartbeat waits for the next lookup.

@@ -115,9 +115,10 @@ impl Consumer {
         }
     }
 
-    /// Prepares a batch for the application, from the partition's position on.
+    /// Prepares a batch for the application, from the partition's position on. `None` if the
+    /// partition was revoked.
     fn consumed_batch(&mut self, slot: usize, batch: Batch) -> Option<ConsumedBatch> {
-        let cursor = self.cursors.get(slot)?;
+        let cursor = self.cursors.get(slot).filter(|cursor| !cursor.progress.is_over())?;
         let next = batch.header.next_offset();
         let consumed_batch = ConsumedBatch {
             topic: cursor.topic.clone(),
@@ -307,9 +308,19 @@ impl Consumer {
         };
         cursor.position = cursor.position.max(next.min(cursor.stop));
         if cursor.position >= cursor.stop {
-            self.drop_chunk_of(slot);
-            self.shared.buffer().end(slot, Activity::Finished);
+            self.end_partition(slot, Activity::Finished);
         }
+    }
+
+    /// Stops reading a partition, unless the group has revoked it meanwhile.
+    fn end_partition(&mut self, slot: usize, activity: Activity) {
+        self.drop_chunk_of(slot);
+        let mut buffer = self.shared.buffer();
+        if self.cursors.get(slot).is_some_and(|cursor| !cursor.progress.is_over()) {
+            buffer.end(slot, activity);
+        }
+        drop(buffer);
+        self.shared.wake.notify_one();
     }
 
     fn release_chunk(&mut self) {
@@ -348,8 +359,7 @@ impl Consumer {
             self.move_to(slot, next_good);
             return None;
         }
-        self.drop_chunk_of(slot);
-        self.shared.buffer().end(slot, Activity::Stopped);
+        self.end_partition(slot, Activity::Stopped);
         Some(error)
     }
 }

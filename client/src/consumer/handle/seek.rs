@@ -88,8 +88,9 @@ impl Consumer {
     }
 
     fn slot_of(&mut self, topic: &str, partition: PartitionIndex) -> Result<usize, ConsumeError> {
-        self.add_cursors();
         let found = self.shared.buffer().find_assigned(topic, partition);
+        // After the lookup, because the group may assign the partition at any moment.
+        self.add_cursors();
         let slot = found
             .ok_or_else(|| ConsumeError::NotAssigned { topic: topic.to_owned(), partition })?;
         // A restart discards the queued item that would take the cursor to a new assignment.

@@ -140,7 +140,7 @@ impl Worker {
         until: Instant,
         now: Instant,
     ) -> Option<Result<(), CommitError>> {
-        if let Some(outcome) = self.commits.take_closed() {
+        if let Some(outcome) = self.commits.take_closed(started_at) {
             return Some(outcome);
         }
         let (group, is_in_flight) = (self.group.clone(), self.commits.is_in_flight());
@@ -189,12 +189,15 @@ impl Worker {
     }
 
     /// Reports the outcome of closing to the handle.
-    pub(super) fn end(self) {
+    pub(super) async fn end(mut self) {
         if let Some(closing) = self.closing
             && let Then::End { reply: Some(reply), .. } = closing.then
         {
             let _ = reply.send(closing.outcome);
         }
+        // A command that is being added just now would otherwise outlive the task, and its caller would wait forever.
+        self.commands.close();
+        while self.commands.recv().await.is_some() {}
     }
 
     /// Detects an application that has stopped asking for records, or has resumed.

@@ -88,8 +88,8 @@ pub(super) struct Commits {
     /// Whether the member epoch was refused as stale: the next heartbeat brings a new one.
     needs_epoch: bool,
     backoff: Backoff,
-    /// The outcome of the commit on closing.
-    closed: Option<Result<(), CommitError>>,
+    /// The start and the outcome of the commit on closing.
+    closed: Option<(Instant, Result<(), CommitError>)>,
 }
 
 impl Commits {
@@ -139,9 +139,11 @@ impl Commits {
         }
     }
 
-    /// Takes the outcome of the commit on closing, if known.
-    pub(super) const fn take_closed(&mut self) -> Option<Result<(), CommitError>> {
-        self.closed.take()
+    /// Takes the outcome of the commit on closing, if known. A commit from before `since` belongs to
+    /// an earlier, temporary leave.
+    pub(super) fn take_closed(&mut self, since: Instant) -> Option<Result<(), CommitError>> {
+        let (started_at, outcome) = self.closed.take()?;
+        (started_at >= since).then_some(outcome)
     }
 }
 
@@ -223,7 +225,7 @@ impl Worker {
     fn finish(&mut self, sent: PendingCommit, outcome: Result<(), CommitError>) {
         match sent.purpose {
             Purpose::Explicit(reply) | Purpose::Transaction(_, reply) => drop(reply.send(outcome)),
-            Purpose::Closing => self.commits.closed = Some(outcome),
+            Purpose::Closing => self.commits.closed = Some((sent.started_at, outcome)),
             Purpose::Auto => self.report_failure(outcome),
             Purpose::Revoking(partitions) => {
                 self.report_failure(outcome);
