@@ -365,7 +365,9 @@ fn high_watermark_is_never_below_the_log_start() {
     // The checkpoint is written after the snapshot of the producers.
     follower.disk.fail_write(2);
     let (partition, epoch) = (Arc::clone(&follower.partition), LeaderEpoch::new(1));
-    let deleted = delete_as_leaders(&[Deletion { partition, epoch, log_start }]).remove(0);
+    let deleted =
+        delete_as_leaders(&[Deletion { partition, epoch, log_start, is_copy_refused: false }])
+            .remove(0);
     assert!(matches!(deleted, Err(PartitionError::Offline { .. })), "vacuous: {deleted:?}");
     assert_eq!(follower.partition.reader().local_start(), log_start);
     assert_eq!(follower.high_watermark(), 1);

@@ -79,10 +79,8 @@ pub struct Lag {
 pub enum FollowerStep {
     /// Append the records, and adopt the leader's offsets.
     Append(LeaderEpoch, ReplicaRecords),
-    /// Delete records below this offset, as the leader has.
-    Delete(LeaderEpoch, Offset),
-    /// Like `Delete`, after the leader has answered the request for a new copy with records.
-    DeleteWithoutCopy(LeaderEpoch, Offset),
+    /// Delete records as the leader has; see [`Deletion`].
+    Delete { epoch: LeaderEpoch, log_start: Offset, is_copy_refused: bool },
     /// Truncate to the point where the histories diverge.
     Truncate(LeaderEpoch, EpochEnd),
     /// Delete everything and continue at this offset, with the leader's state for the records below.
@@ -103,14 +101,11 @@ impl FollowerStep {
     ) -> Result<ReplicaPosition, PartitionError> {
         match self {
             Self::Append(epoch, fetched) => partition.append_fetched(epoch, &fetched, now),
-            Self::Delete(epoch, log_start) => {
-                let deletion = Deletion { partition: Arc::clone(partition), epoch, log_start };
+            Self::Delete { epoch, log_start, is_copy_refused } => {
+                let partition = Arc::clone(partition);
+                let deletion = Deletion { partition, epoch, log_start, is_copy_refused };
                 let answers = delete_as_leaders(&[deletion]);
                 answers.into_iter().next().expect("one answer for each deletion")
-            }
-            Self::DeleteWithoutCopy(epoch, log_start) => {
-                partition.give_up_copy();
-                Self::Delete(epoch, log_start).execute(partition, now)
             }
             Self::Truncate(epoch, leaders) => partition.truncate_to(epoch, leaders, now),
             Self::StartOver(epoch, at, state) => partition.start_over(epoch, at, &state, now),

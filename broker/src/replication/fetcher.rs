@@ -104,8 +104,13 @@ impl Fetcher {
                     };
                     match self.state.resolve(&partition, step) {
                         step @ FollowerStep::Append(..) => appends.push((partition, step)),
-                        FollowerStep::Delete(epoch, log_start) => {
-                            deletions.push(Deletion { partition, epoch, log_start });
+                        FollowerStep::Delete { epoch, log_start, is_copy_refused } => {
+                            deletions.push(Deletion {
+                                partition,
+                                epoch,
+                                log_start,
+                                is_copy_refused,
+                            });
                         }
                         FollowerStep::Truncate(epoch, leaders) => {
                             diverged.push(Divergence { partition, epoch, leaders });

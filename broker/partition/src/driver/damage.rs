@@ -145,12 +145,6 @@ impl Partition {
         self.repair_state.locked().wants_copy = true;
     }
 
-    /// Withdraws the request for a new copy, and lets deletions go on although they make this replica forget producers.
-    pub fn give_up_copy(&self) {
-        let mut state = self.repair_state.locked();
-        (state.wants_copy, state.may_forget_skipped) = (false, true);
-    }
-
     pub fn wants_copy(&self) -> bool {
         self.is_damaged() && self.repair_state.locked().wants_copy
     }

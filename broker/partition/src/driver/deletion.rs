@@ -26,6 +26,8 @@ pub struct Deletion {
     pub epoch: LeaderEpoch,
     /// The leader's log start.
     pub log_start: Offset,
+    /// Whether the leader has answered a request for a new copy with records, because it is damaged itself.
+    pub is_copy_refused: bool,
 }
 
 /// Like [`Partition::delete_below`] for each of these partitions. The results have the same order.
@@ -58,7 +60,7 @@ fn write_log_starts<'a>(
 }
 
 /// Deletes the records below the leaders' log starts. The results have the order of `deletions`.
-/// A replica that would forget damaged batches for good asks for a new copy instead.
+/// A replica that would forget damaged batches for good asks for a new copy instead, unless that was refused.
 pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, PartitionError>> {
     let mut done: Vec<_> = deletions.iter().map(Deletion::delete).collect();
     for (id, error) in write_log_starts(&deletions.iter().map(|it| &it.partition)) {
@@ -81,12 +83,14 @@ pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, 
 
 impl Deletion {
     fn delete(&self) -> Result<(), PartitionError> {
-        let Self { partition, epoch, log_start } = self;
+        let Self { partition, epoch, log_start, is_copy_refused } = self;
         let mut guard = partition.lock_log()?;
         partition.check_follows(*epoch)?;
         let log = partition.open(&mut guard)?;
         let to = (*log_start).min(log.log_end());
-        if to > log.local_start() && partition.needs_copy_to_delete(to) {
+        if *is_copy_refused {
+            partition.repair_state.locked().wants_copy = false;
+        } else if to > log.local_start() && partition.lacks_state_below(to) {
             // No replica repairs deleted batches, so only a new copy brings their producers back.
             // Until then the damage stays, also through a restart.
             partition.request_copy();
@@ -105,10 +109,9 @@ impl Deletion {
 }
 
 impl Partition {
-    /// Whether the state of producers and transactions lacks damaged batches below `end`, and a new copy may bring them back.
-    fn needs_copy_to_delete(&self, end: Offset) -> bool {
+    /// Whether the state of producers and transactions lacks damaged batches below `end`.
+    fn lacks_state_below(&self, end: Offset) -> bool {
         self.reader.skipped_damage().iter().any(|range| range.from < end)
-            && !self.repair_state.locked().may_forget_skipped
     }
 
     /// Applies retention without regard to segments, for a full disk. A follower does so itself:
@@ -141,7 +144,8 @@ impl Partition {
         let follower = replica.follower().filter(|it| it.is_compared() && !it.is_halted());
         let Some(epoch) = follower.map(|it| it.following().epoch) else { return Ok(()) };
         drop((replica, guard));
-        let deletion = Deletion { partition: Arc::clone(self), epoch, log_start };
+        let deletion =
+            Deletion { partition: Arc::clone(self), epoch, log_start, is_copy_refused: false };
         delete_as_leaders(&[deletion]).into_iter().try_for_each(|done| done.map(drop))
     }
 

@@ -40,7 +40,7 @@ pub struct ReplicaPosition {
     pub synced_end: Offset,
     /// This replica may have removed tombstones below this offset.
     pub removed_tombstones_end: Offset,
-    /// Its log has damaged ranges; set until the histories were compared in this epoch.
+    /// Its log is damaged, and it asks for a new copy.
     pub is_damaged: bool,
 }
 

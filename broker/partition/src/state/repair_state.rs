@@ -10,8 +10,6 @@ pub(crate) struct RepairState {
     /// The log has to be copied as a whole: the records of the other replicas do not fit into it,
     /// or the leader has deleted batches that the state of the producers lacks.
     pub(crate) wants_copy: bool,
-    /// The leader has no new copy to give, so skipped batches are deleted like any others.
-    pub(crate) may_forget_skipped: bool,
     /// The repair cannot end soon, so the replica joins the ISR with its damage.
     pub(crate) may_join: bool,
     /// The first attempts have failed, so a leader no longer holds writes back.

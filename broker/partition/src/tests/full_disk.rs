@@ -38,7 +38,10 @@ fn follower_frees_its_active_segment_with_the_leader() {
     fill_disk(&follower);
     let log_start = leader.partition.delete_below(None).unwrap();
     let (partition, epoch) = (Arc::clone(&follower.partition), LeaderEpoch::new(1));
-    delete_as_leaders(&[Deletion { partition, epoch, log_start }]).pop().unwrap().unwrap();
+    delete_as_leaders(&[Deletion { partition, epoch, log_start, is_copy_refused: false }])
+        .pop()
+        .unwrap()
+        .unwrap();
     assert_eq!(follower.partition.describe().bytes, 0);
 }
 

@@ -227,7 +227,8 @@ impl Node {
                 let read = leader.partition.read_replica(&position, 1 << 20, true);
                 let (read, partition) = (read.unwrap(), Arc::clone(&self.partition));
                 partition.append_fetched(epoch, &read, NOW).unwrap();
-                let deletion = Deletion { partition, epoch, log_start: read.log_start };
+                let (log_start, is_copy_refused) = (read.log_start, position.is_damaged);
+                let deletion = Deletion { partition, epoch, log_start, is_copy_refused };
                 delete_as_leaders(&[deletion]).pop().unwrap().unwrap();
             }
             HistoryCheck::Diverges(end) => {

@@ -66,12 +66,8 @@ impl FetchState {
                 let log_start = records.log_start;
                 steps.push((at, FollowerStep::Append(epoch, records)));
                 if log_start > followed.position.log_start {
-                    let step = if last_sent.is_damaged {
-                        FollowerStep::DeleteWithoutCopy(epoch, log_start)
-                    } else {
-                        FollowerStep::Delete(epoch, log_start)
-                    };
-                    steps.push((at, step));
+                    let is_copy_refused = last_sent.is_damaged;
+                    steps.push((at, FollowerStep::Delete { epoch, log_start, is_copy_refused }));
                 }
             }
             ReplicaAnswer::Diverges(end) => steps.push((at, FollowerStep::Truncate(epoch, end))),

@@ -77,6 +77,21 @@ fn only_changed_positions_are_sent() {
 }
 
 #[test]
+fn records_after_a_request_for_a_copy_refuse_it() {
+    for is_damaged in [false, true] {
+        let mut state = following(0);
+        state.follow(partition(0), ReplicaPosition { is_damaged, ..position(10) });
+        let mut response = records(&[(0, 10)]);
+        let ReplicaAnswer::Records(records) = &mut response.answers[0].1 else { unreachable!() };
+        records.log_start = Offset::new(5);
+        let fetch = state.next(at(0)).unwrap();
+        let (_, step) = state.answered(fetch.id(), response, at(10)).pop().unwrap();
+        let FollowerStep::Delete { is_copy_refused, .. } = step else { panic!("{step:?}") };
+        assert_eq!(is_copy_refused, is_damaged);
+    }
+}
+
+#[test]
 fn lost_session_resends_all_positions() {
     let mut state = following(2);
     exchange(&mut state, records(&[(0, 0)]), 0);

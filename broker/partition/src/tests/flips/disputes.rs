@@ -107,17 +107,25 @@ fn follower_is_copied_again_if_a_skipped_batch_is_deleted() {
 }
 
 #[test]
-fn follower_deletes_a_skipped_batch_once_it_gives_up_the_copy() {
+fn follower_deletes_a_skipped_batch_if_its_leader_stays_damaged() {
     let (leader, follower) = committed_pair();
+    leader.append(2).unwrap();
+    leader.partition.delete_below(Some(Offset::new(2))).unwrap();
     let follower = restart_flipped(&follower, SEQUENCE_BYTE);
     leader.lead(2, &[1]);
-    leader.partition.delete_below(None).unwrap();
     follower.follow(&leader, 2);
     follower.fetch(&leader);
     assert!(follower.partition.wants_copy(), "vacuous");
-    follower.partition.give_up_copy();
+    let reader = leader.partition.reader();
+    reader.sync().unwrap();
+    let segment = reader.folder().join(format!("{:020}{}", 0, FileKind::Log.suffix()));
+    let first = BatchHeader::decode(&leader.disk.read_small(&segment, 1 << 20).unwrap()).unwrap();
+    leader.disk.flip_bit(&segment, 2 * first.total_bytes() + SEQUENCE_BYTE, 1).unwrap();
+    assert!(reader.is_damaged_at(Offset::new(2)).unwrap());
+    leader.partition.note_late_repair();
     assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
     assert_eq!(follower.partition.reader().local_start(), Offset::new(2));
+    assert_eq!(follower.log_end(), 3, "the follower keeps the batch that its leader lacks");
 }
 
 #[test]
