@@ -197,6 +197,10 @@ impl Healer {
         case.attempts = case.attempts.saturating_add(1);
         case.ranges = partition.damage().len();
         case.has_handed_over |= attempted.has_handed_over;
+        if !partition.is_damaged() {
+            // The repair has ended, so nothing of it may carry over to later damage.
+            return;
+        }
         if case.attempts >= PATIENT_ATTEMPTS {
             partition.note_late_repair();
         }
