@@ -37,6 +37,7 @@ echo kept | thalweg produce events
 step "the copier's service mirrors a second broker"
 thalweg serve --listen 127.0.0.1:9192 --http off --data-dir /tmp/source 2>/dev/null &
 source_pid=$!
+timeout 60 bash -c 'until thalweg topic create mirrored --broker 127.0.0.1:9192; do sleep 0.1; done'
 echo copied | thalweg produce mirrored --broker 127.0.0.1:9192
 sed 's/^THALWEG_FROM=.*/THALWEG_FROM=127.0.0.1:9192/' /usr/share/doc/thalweg/examples/migrate.env >/etc/thalweg/migrate.env
 systemctl start thalweg-migrate
