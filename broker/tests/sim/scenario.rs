@@ -12,7 +12,7 @@ use crate::consumer::Consumer;
 use crate::faults::{Fault, Plan};
 use crate::history::History;
 use crate::invariants::{CheckResult, ensure};
-use crate::machine::{DiskSpeed, Presence, broker_of};
+use crate::machine::{Presence, broker_of};
 use crate::messages::{Address, Node};
 use crate::network::Conditions;
 use crate::producer::Producer;
@@ -161,7 +161,7 @@ impl World {
         self.network.conditions = Conditions::GOOD;
         self.network.blocked_links.clear();
         for machine in &mut self.machines {
-            machine.speed = DiskSpeed::NORMAL;
+            machine.speed = self.theme.disk_speed();
             machine.disk.set_capacity(None);
         }
         for client in &mut self.clients {
