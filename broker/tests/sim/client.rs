@@ -66,6 +66,12 @@ impl Leaders {
         self.known.remove(&at);
     }
 
+    /// Ignores the leaders before `epoch` from now on.
+    pub fn learn_epoch(&mut self, at: TopicPartition, epoch: LeaderEpoch) {
+        self.newest.insert(at, epoch);
+        self.known.retain(|other, (_, known)| *other != at || *known >= epoch);
+    }
+
     fn run(&mut self, now: Duration, brokers: usize, rng: &mut Rng) -> Option<AddressedRequest> {
         let at = self.wanted?;
         if self.lookup.is_some_and(|(_, until)| now < until) {
@@ -114,7 +120,7 @@ pub enum Role {
 pub struct Client {
     pub address: Address,
     pub role: Role,
-    leaders: Leaders,
+    pub leaders: Leaders,
 }
 
 impl Client {

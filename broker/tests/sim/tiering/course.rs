@@ -200,6 +200,10 @@ impl World {
             {
                 consumer.disconnected();
                 consumer.seek(log.deleted);
+                // The operator has this offset from the current leader. A former leader may lack it.
+                if let Some(entry) = self.invariants.image().partition(consumer.at) {
+                    client.leaders.learn_epoch(consumer.at, entry.leader_epoch);
+                }
             }
         }
     }
