@@ -204,7 +204,7 @@ async fn clients_see_no_anomaly() {
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
     let (admin, journal) = (cluster.client(), Journal::start(&ALL_TOPICS));
     let verdict = Verdict::new(&journal, cluster.folder().join("history.txt"));
-    let clients = Box::pin(Clients::start(&cluster, Arc::clone(&bucket), &journal, seed)).await;
+    let mut clients = Box::pin(Clients::start(&cluster, Arc::clone(&bucket), &journal, seed)).await;
 
     let mut chaos = Chaos::new(&mut cluster, disks.as_ref(), &clients.writers, &journal);
     let mut random = Rng::with_seed(seed);
@@ -214,7 +214,7 @@ async fn clients_see_no_anomaly() {
     say(&format!("{moved} replicas have moved to a fourth broker, and back"));
 
     clients.combined.iter().for_each(Combined::stop_backups);
-    say(&clients.store.finish(&admin).await);
+    say(&clients.store.end_faults().await);
     chaos.until_healthy(None).await;
     say(&clients.writers.finish().await.to_string());
     clients.readers.finish(&clients.client).await;
@@ -223,6 +223,7 @@ async fn clients_see_no_anomaly() {
     if let Some(combined) = clients.combined {
         Box::pin(combined.finish(&cluster)).await;
     }
+    clients.store.verify(&admin).await;
     for place in 0..BROKERS {
         // Consumers read from leaders, so this compares the copies of all brokers.
         lead(&admin.admin(), &ALL_TOPICS, place).await;

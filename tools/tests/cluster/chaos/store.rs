@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use fastrand::Rng;
+use futures_util::future::join_all;
 use thalweg_client::{AlterTopic, Client, Offset, StartAt};
 use thalweg_harness::s3::{Fault, S3Mock};
 use thalweg_harness::{DEADLINE, say, until, until_async};
@@ -121,9 +122,9 @@ impl Store {
         self.counts.lock().unwrap().remote_reads.values().sum()
     }
 
-    /// Waits until each fault has hit a request and each topic was read from the store, repairs the store, and has all objects
-    /// verified. Returns a table of the counts. Call it while the writers still run.
-    pub async fn finish(mut self, client: &Client) -> String {
+    /// Waits until each fault has hit a request and each topic was read from the store, and repairs the store. Returns a
+    /// table of the counts. Call it while the writers still run.
+    pub async fn end_faults(&mut self) -> String {
         until("the store has had each fault, and was read", || {
             assert!(self.tasks.try_join_next().is_none(), "a task of the store has failed");
             let counts = self.counts.lock().unwrap();
@@ -134,19 +135,22 @@ impl Store {
         .await;
         timeout(DEADLINE, self.tasks.shutdown()).await.unwrap();
         repair(&self.bucket.mock);
-        let mut objects = 0;
+        self.table()
+    }
+
+    /// Has all objects verified. Call it after the writers have finished: their load would slow it down, and add objects.
+    pub async fn verify(&self, client: &Client) {
+        let (admin, mut objects) = (client.admin(), 0);
         for topic in self.topics.iter().chain(&self.others) {
-            let describe = async || match client.admin().describe_tiers(topic).await {
+            let describe = async || match admin.describe_tiers(topic).await {
                 Ok(tiers) if tiers.iter().any(|it| it.local_start.get() > 0) => Ok(tiers),
                 other => Err(other),
             };
             let tiers = until_async("records have left the disks", describe).await;
-            for partition in (0..).take(tiers.len()) {
-                objects += verify(&client.admin(), topic, partition).await;
-            }
+            let partitions = (0..).take(tiers.len()).map(|it| verify(&admin, topic, it));
+            objects += join_all(partitions).await.into_iter().sum::<u32>();
         }
         say(&format!("{objects} objects in the store are intact"));
-        self.table()
     }
 
     fn table(&self) -> String {
