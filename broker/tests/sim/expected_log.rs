@@ -143,7 +143,7 @@ impl ExpectedLog {
             !known.is_unknown() && ours.is_some_and(|ours| ours.epoch != known.epoch)
         };
         let start = records.iter().zip(&self.committed).position(differs);
-        let Some(start) = start.filter(|start| Some(*start) < self.last_loss()) else { return };
+        let Some(start) = start.filter(|start| Some(*start) <= self.last_loss()) else { return };
         let tail: Vec<_> = records[start..].iter().flatten().map(|record| record.epoch).collect();
         let (earlier, later) =
             (LeaderEpoch::UNCHECKED..tail[0], tail[tail.len() - 1].next()..epoch);
@@ -233,6 +233,17 @@ mod tests {
         assert!(!expected.is_lost(1, &returned[1].unwrap()));
         assert!(expected.is_lost(1, &replaced[1].unwrap()));
         assert_eq!(expected.committed.len(), 1);
+    }
+
+    #[test]
+    fn returned_records_replace_an_older_tail() {
+        let (mut expected, first, second) = (ExpectedLog::default(), log(&[1, 2]), log(&[1, 1, 3]));
+        expected.commit(&first).unwrap();
+        expected.start_uncleanly(LeaderEpoch::new(3), &second).unwrap();
+        expected.commit(&second).unwrap();
+        expected.start_uncleanly(LeaderEpoch::new(4), &first).unwrap();
+        assert_eq!(expected.lost_start(&second, None), 1);
+        assert_eq!(expected.lost_start(&first, Some(LeaderEpoch::new(4))), usize::MAX);
     }
 
     #[test]
