@@ -101,6 +101,7 @@ follow_page() {
     refused 'transaction' migrate promote orders --yes --wait 8s --exclude-group billing
     applications resume
     applications end-transaction
+    applications await-groups
     run_step 4 '^orders +following' '^accounts +following' '^counts +following'
     if is_secured; then check_access; fi
 

@@ -52,6 +52,7 @@ public class Applications {
             case "compare" -> { return compare(Set.of()); }
             case "compare-the-rest" -> { return compare(Set.of("orders")); }
             case "end-transaction" -> openTransaction.commitTransaction();
+            case "await-groups" -> awaitGroups();
             case "stop-billing" -> services.stop("billing");
             case "start-billing" -> startBilling();
             case "stop-orders" -> services.stop("orders");
@@ -80,6 +81,12 @@ public class Applications {
     private static void awaitMirrors() throws Exception {
         Cluster.until("the copier begins", () -> !thalweg.read("clicks", "read_uncommitted").isEmpty());
         awaitMore("clicks");
+    }
+
+    /** The copier holds the offsets of groups back while a transaction is open in the source. */
+    private static void awaitGroups() throws Exception {
+        Cluster.until("the offsets of groups are copied",
+            () -> !thalweg.admin.listConsumerGroupOffsets("audit").partitionsToOffsetAndMetadata().get().isEmpty());
     }
 
     /** Compares the topics that are still mirrors. Their producers must pause. */
