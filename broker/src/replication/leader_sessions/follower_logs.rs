@@ -175,8 +175,10 @@ impl FollowerLogs {
             };
             self.logs.insert(at, log);
         }
+        let mut is_repeated = false;
         if let Some(log) = self.logs.get_mut(&at) {
-            if log.is_sent && log.position.log_end == position.log_end {
+            is_repeated = log.position.log_end == position.log_end;
+            if is_repeated && log.is_sent {
                 // The follower did not accept the last records. Fresh records are not verified, so verify the batch now:
                 // if it is damaged, the next read reports it. Ignore errors, because then the batch cannot be read
                 // either.
@@ -190,15 +192,17 @@ impl FollowerLogs {
                 log.last_sent.filter(|last_sent| last_sent.log_start <= position.log_start);
             self.ready.insert(at);
         }
-        self.schedule_offsets(at, now);
+        self.schedule_offsets(at, is_repeated, now);
     }
 
     /// Schedules a response that informs the follower about the commit of its last records, if no other response does
-    /// it earlier.
-    fn schedule_offsets(&mut self, at: TopicPartition, now: Monotonic) {
+    /// it earlier. If the follower has repeated its position, it has ignored a response that crossed that fetch.
+    fn schedule_offsets(&mut self, at: TopicPartition, is_repeated: bool, now: Monotonic) {
         let Some(log) = self.logs.get_mut(&at) else { return };
-        let knows_all =
-            log.last_sent.is_some_and(|last_sent| last_sent.high_watermark >= log.position.log_end);
+        let knows_all = !is_repeated
+            && log
+                .last_sent
+                .is_some_and(|last_sent| last_sent.high_watermark >= log.position.log_end);
         let due = (!knows_all).then(|| log.offsets_due.unwrap_or_else(|| now.plus(OFFSETS_AFTER)));
         if due != log.offsets_due {
             if let Some(before) = std::mem::replace(&mut log.offsets_due, due) {
@@ -290,7 +294,7 @@ impl FollowerLogs {
             let ReplicaRecords { high_watermark, log_start, .. } = *records;
             log.last_sent = Some(Offsets { high_watermark, log_start });
             log.is_sent = !records.records.is_empty();
-            self.schedule_offsets(candidate.at, now);
+            self.schedule_offsets(candidate.at, false, now);
         }
     }
 
@@ -336,13 +340,21 @@ mod tests {
     use crate::partition::Durability;
     use crate::replication::tests::broker::{Broker, partition};
 
-    #[test]
-    fn late_failure_spares_newer_position() {
+    /// Two brokers with empty replicas of a partition in epoch 1.
+    fn leader_and_follower() -> (Broker, Broker, TopicPartition) {
         let clock = Arc::new(ManualClock::new(TimestampMs::new(1_000_000)));
         let mut leader = Broker::new(1, 1, Durability::Replicated, &clock);
         let mut follower = Broker::new(2, 1, Durability::Replicated, &clock);
-        let (at, table) = (partition(0), Arc::clone(&leader.table));
-        let mut logs = FollowerLogs::new(follower.me, table, Arc::default());
+        let at = partition(0);
+        leader.lead(at, 1);
+        follower.follow(at, leader.me.broker, 1);
+        (leader, follower, at)
+    }
+
+    #[test]
+    fn late_failure_spares_newer_position() {
+        let (mut leader, mut follower, at) = leader_and_follower();
+        let mut logs = FollowerLogs::new(follower.me, Arc::clone(&leader.table), Arc::default());
         let mut check_position = |epoch| {
             leader.lead(at, epoch);
             follower.follow(at, leader.me.broker, epoch);
@@ -350,7 +362,7 @@ mod tests {
             assert!(logs.check_position(at, &position, true, leader.now()).is_none());
             logs.take_ready().remove(0)
         };
-        let (old, new) = (check_position(1), check_position(2));
+        let (old, new) = (check_position(2), check_position(3));
         logs.failed(&old);
         assert!(logs.logs.contains_key(&at), "the follower would wait for ever");
         logs.failed(&new);
@@ -360,12 +372,7 @@ mod tests {
     /// A replica that was removed and added again sends the same position twice, and ignores the first response.
     #[test]
     fn late_response_spares_repeated_position() {
-        let clock = Arc::new(ManualClock::new(TimestampMs::new(1_000_000)));
-        let mut leader = Broker::new(1, 1, Durability::Replicated, &clock);
-        let mut follower = Broker::new(2, 1, Durability::Replicated, &clock);
-        let at = partition(0);
-        leader.lead(at, 1);
-        follower.follow(at, leader.me.broker, 1);
+        let (leader, follower, at) = leader_and_follower();
         let (position, now) = (follower.replica(at).position(), leader.now());
         let mut records = leader.replica(at).read_replica(&position, 0, false).unwrap();
         records.records = bytes::Bytes::from_static(b"records").into();
@@ -387,5 +394,20 @@ mod tests {
             }
             assert_eq!(logs.take_ready().len(), 1, "the follower would wait for ever");
         }
+    }
+
+    /// The response has left when the position arrives again, so the follower ignores the response.
+    #[test]
+    fn high_watermark_is_sent_again_after_repeated_position() {
+        let (leader, follower, at) = leader_and_follower();
+        let (position, now) = (follower.replica(at).position(), leader.now());
+        let mut logs = FollowerLogs::new(follower.me, Arc::clone(&leader.table), Arc::default());
+        assert!(logs.check_position(at, &position, true, now).is_none());
+        let offsets = leader.replica(at).read_replica(&position, 0, false).unwrap();
+        let candidate = logs.take_ready().remove(0);
+        logs.answered(&candidate, &offsets, now);
+        assert_eq!(logs.take_offsets_due(now.plus(OFFSETS_AFTER)).len(), 0);
+        assert!(logs.check_position(at, &position, true, now).is_none());
+        assert_eq!(logs.take_offsets_due(now.plus(OFFSETS_AFTER)).len(), 1);
     }
 }

@@ -101,7 +101,7 @@ fn defects_of_moves_are_caught() {
     check(
         |theme| Setup::of(theme).with_moves(),
         &[
-            (Product(Defect::DeleteMovedFolderEarly), Theme::Absence, 14, "has deleted its folder"),
+            (Product(Defect::DeleteMovedFolderEarly), Theme::Absence, 15, "has deleted its folder"),
             (
                 Product(Defect::FinishBeforeInSync),
                 Theme::Restarts,
