@@ -65,6 +65,7 @@ impl ObservedLog {
             self.log_start = 0;
         }
         self.records.truncate(log_end);
+        self.forget_replaced(partition);
         self.matching = self.matching.min(self.records.len());
         if log_start > self.log_start {
             self.records.resize(self.records.len().max(log_start), None);
@@ -104,6 +105,20 @@ impl ObservedLog {
         }
         self.damage = reader.bad_ranges();
         Ok(())
+    }
+
+    /// Forgets the records that a new leader has replaced. A replica can truncate, lead and append between two checks.
+    fn forget_replaced(&mut self, partition: &Partition) {
+        let reader = partition.reader();
+        let Some(epoch) = reader.latest_epoch().filter(|it| partition.leads_in(*it)) else {
+            return;
+        };
+        let is_replaced = |record: &Record| {
+            record.epoch != epoch && reader.epoch_at(Offset::new(record.offset)) == Some(epoch)
+        };
+        while self.records.last().is_some_and(|last| last.as_ref().is_some_and(is_replaced)) {
+            self.records.pop();
+        }
     }
 
     /// Checks that a leader's high watermark never falls within its epoch, and advances only while enough replicas are in
