@@ -50,7 +50,7 @@ pub struct Finding {
 pub struct CheckResult {
     /// The reasons why the check fails.
     pub problems: Vec<Finding>,
-    /// Consequences of the stop that no waiting would avoid, or defaults in which brokers differ.
+    /// Consequences of the stop that no waiting would avoid, and flaws that need not keep a script waiting.
     pub warnings: Vec<Finding>,
 }
 
@@ -60,6 +60,8 @@ enum Shortage {
     NoLeader,
     BelowMinimum,
     UnderReplicated,
+    /// The partition has fewer replicas than the factor of its topic, or still copies the missing replicas.
+    MissingReplicas,
     /// The partition has no other replica.
     SingleReplica,
     /// `min.insync.replicas` asks for all replicas of the partition.
@@ -218,10 +220,12 @@ impl Check<'_> {
     fn shortage(&self, topic: &Topic, partition: &Partition) -> Option<Shortage> {
         let minimum = topic.insync_replicas_min().max(1);
         let Some(stop) = self.stop else {
+            let factor = topic.factor.map_or(0, |it| usize::from(it.replicas));
             return match partition.isr.len() {
                 _ if partition.leader == BrokerId::NONE => Some(Shortage::NoLeader),
                 in_sync if in_sync < minimum => Some(Shortage::BelowMinimum),
-                _ => partition.is_under_replicated().then_some(Shortage::UnderReplicated),
+                _ if partition.is_under_replicated() => Some(Shortage::UnderReplicated),
+                in_sync => (in_sync < factor).then_some(Shortage::MissingReplicas),
             };
         };
         partition.replica(stop)?;
@@ -249,7 +253,10 @@ impl Check<'_> {
         }
         for (shortage, partitions) in found {
             let (code, text) = shortage.describe(self.stop.is_some());
-            let is_lasting = matches!(shortage, Shortage::SingleReplica | Shortage::NoSpareReplica);
+            let is_lasting = matches!(
+                shortage,
+                Shortage::MissingReplicas | Shortage::SingleReplica | Shortage::NoSpareReplica
+            );
             let findings = if is_lasting { &mut result.warnings } else { &mut result.problems };
             findings.push(Finding::new(code, format!("{text}: {partitions}")));
         }
@@ -273,6 +280,10 @@ impl Shortage {
                 "fewer healthy replicas than min.insync.replicas would be in sync",
             ),
             (Self::UnderReplicated, _) => ("under-replicated", "under-replicated"),
+            (Self::MissingReplicas, _) => (
+                "missing-replicas",
+                "fewer replicas than the replication factor (see `thalweg cluster status`)",
+            ),
             (Self::SingleReplica, _) => {
                 ("single-replica", "offline until the broker is back, for lack of another replica")
             }

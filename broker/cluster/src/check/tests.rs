@@ -5,7 +5,8 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerEpoch, ClusterId, DirectoryId, PartitionIndex, TopicId, TopicName};
 
 use super::*;
-use crate::metadata::image::{Configs, MIN_INSYNC_REPLICAS};
+use crate::metadata::image::{Configs, Factor, MIN_INSYNC_REPLICAS};
+use crate::metadata::moves::{Move, MoveReason};
 use crate::metadata::record::{BrokerRegistered, ClusterCreated, QUORUM_SINCE, TopicCreated};
 use crate::metadata::voters::{VoterId, Voters};
 
@@ -116,6 +117,24 @@ fn healthy_cluster_spares_any_broker() {
         assert_eq!(cluster.warnings(broker), NOTHING);
     }
     assert_eq!(cluster.problems(Some(4)), ["unknown-broker"]);
+}
+
+#[test]
+fn missing_replicas_are_a_warning_until_they_are_copied() {
+    let warnings = |mut cluster: Cluster| {
+        let topic = Arc::make_mut(&mut cluster.image.topics).values_mut().next().unwrap();
+        Arc::make_mut(topic).factor = Some(Factor::new(3, false));
+        let result = check(&cluster.image, &cluster.contact, None);
+        assert_eq!(result.problems, []);
+        result.warnings.iter().map(|it| it.code).collect::<Vec<_>>()
+    };
+    assert_eq!(warnings(Cluster::new(1, &[1], 1)), ["missing-replicas"]);
+    let mut copying = Cluster::of_three();
+    let (from, to) = (ids(&[1, 2]), ids(&[1, 2, 3]));
+    copying.partition().isr = from.clone();
+    copying.partition().moving = Some(Move { from, to, reason: MoveReason::Grow });
+    assert_eq!(warnings(copying), ["missing-replicas"]);
+    assert_eq!(warnings(Cluster::of_three()), NOTHING);
 }
 
 #[test]
