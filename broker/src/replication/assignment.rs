@@ -370,7 +370,12 @@ impl Assignment {
                 let log_end =
                     self.options.table.get(*at).ok().map(|it| it.reader().log_end().get());
                 let (partition, epoch) = (wanted.name(), entry.leader_epoch);
-                tracing::warn!(partition, %epoch, log_end, "leads after an unclean election; committed records may be missing");
+                let cause = if wanted.head.is_some() {
+                    "an attachment of the store or an unclean election; records that were not uploaded"
+                } else {
+                    "an unclean election; committed records"
+                };
+                tracing::warn!(partition, %epoch, log_end, "leads after {cause} may be missing");
             }
             let former = self.done.partition(*at).map(|it| it.leader);
             self.changes.elected(former.filter(|it| *it != self.options.broker));

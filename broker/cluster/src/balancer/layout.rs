@@ -219,7 +219,9 @@ impl<'a> Layout<'a> {
 
     fn size_of_copy(&self, entry: Entry<'_>) -> Result<u64, Setback> {
         if entry.partition.leader == BrokerId::NONE {
-            return Err(Setback::Blocked(Hindrance::NoLeader));
+            let awaits_store = self.image.tiering().is_awaiting(entry.topic.id);
+            let cause = if awaits_store { Hindrance::AwaitsStore } else { Hindrance::NoLeader };
+            return Err(Setback::Blocked(cause));
         }
         if self.roster.awaits_report() {
             return Err(Setback::Busy);

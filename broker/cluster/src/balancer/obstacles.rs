@@ -12,6 +12,8 @@ use crate::usage::DiskUsage;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Hindrance {
     NoLeader,
+    /// The tiered partition gets no leader until the store is attached.
+    AwaitsStore,
     /// The leader has not reported the size of the partition.
     NoSize,
     NoBroker,
@@ -85,6 +87,7 @@ fn cause(reason: MoveReason, hindrance: Hindrance) -> String {
         if is_repair(reason) { DiskUsage::FULL_PERCENT } else { DiskUsage::FILLED_PERCENT };
     match hindrance {
         Hindrance::NoLeader => "there is no leader to copy from; start a broker that has a replica".to_owned(),
+        Hindrance::AwaitsStore => "there is no leader until the store is attached; see `thalweg remote attach`".to_owned(),
         Hindrance::NoSize => "the leader has not reported its sizes; check that it reaches the controller".to_owned(),
         Hindrance::NoBroker => "no other broker runs and has a usable disk; start or add a broker".to_owned(),
         Hindrance::NoRoom => format!("the disks of the other brokers would exceed {percent} %; free space or add a broker"),

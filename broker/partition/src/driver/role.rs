@@ -92,7 +92,7 @@ impl Partition {
         let unwritten = |error| PartitionError::Checkpoint { name: self.to_string(), error };
         let aligned = if alignment == Alignment::StartOver {
             let log_end = elected.log_end;
-            tracing::warn!(partition = %self, %log_end, %remote_end, "the log disagrees with the store, and starts over at its end");
+            tracing::warn!(partition = %self, %log_end, %remote_end, "the log is shorter than the store or differs from it, and starts over at the store's end");
             // As on a follower: after a crash, no record of the other history may count as committed.
             let lowered = self.high_watermark().min(log.local_start()).min(remote_end);
             self.high_watermark.store(lowered.get(), Ordering::Release);

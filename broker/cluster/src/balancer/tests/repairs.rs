@@ -1,6 +1,8 @@
 //! Rules 1 to 3: growing, healing and draining.
 
 use super::*;
+use crate::metadata::record::StoreClaimChanged;
+use crate::metadata::tiering::StoreClaim;
 
 const HEAL_AFTER: u64 = 15 * 60;
 
@@ -106,6 +108,16 @@ fn failure_during_off_is_not_forgotten() {
     world.set("balance", "heal");
     world.pass(0);
     assert_eq!(world.copies.len(), 3);
+}
+
+#[test]
+fn awaited_store_is_reported_instead_of_the_missing_leader() {
+    let mut world = World::of(3);
+    world.place("tiered", &[&[3]]);
+    let claim = StoreClaim { awaiting: vec![world.at("tiered", 0).topic], ..StoreClaim::default() };
+    world.image.replay(&StoreClaimChanged { claim }.into()).unwrap();
+    world.lose(&[3]);
+    assert!(world.obstacles()[0].contains("remote attach"), "{:?}", world.obstacles());
 }
 
 #[test]
