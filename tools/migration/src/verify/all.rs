@@ -24,6 +24,9 @@ use crate::source::{Group, GroupOffset, Source};
 /// The partitions that are compared at a time.
 const READERS: usize = 3;
 
+/// The advice if the offsets of a group differ.
+const OFFSETS_FOLLOW: &str = "repeat this while the copier runs: it writes offsets after the records, and waits up to a minute for an open transaction";
+
 /// The numbers of things that were found to be equal.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Verified {
@@ -216,7 +219,9 @@ impl Verification<'_> {
         let name = &group.name;
         let ours = match self.admin.describe_group(name).await {
             Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => {
-                return Err(End::Different(format!("group {name} has no offsets in the target")));
+                return Err(End::Different(format!(
+                    "group {name} has no offsets in the target; {OFFSETS_FOLLOW}"
+                )));
             }
             ours => ours?,
         };
@@ -235,7 +240,7 @@ impl Verification<'_> {
                 let here = found.map_or_else(|| "none".to_owned(), |it| it.committed.to_string());
                 return Err(End::Different(format!(
                     "group {name}, topic {topic}, partition {partition}: the offset is {offset} in \
-                     the source, and {here} in the target"
+                     the source, and {here} in the target; {OFFSETS_FOLLOW}"
                 )));
             }
         }
