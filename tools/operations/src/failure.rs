@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::io;
 use std::time::Duration;
 
+use thalweg_client::access::ANONYMOUS;
 use thalweg_client::{
     AdminError, CallError, CommitError, ConfigError, ConsumeError, ErrorCode, FlushError,
     SendError, TransactionError,
@@ -201,12 +202,15 @@ pub fn undelivered(error: &SendError) -> String {
     )
 }
 
-/// Adds advice if TLS or the login has failed, or if the message names an advertised address that cannot be reached. A broker
-/// runs at the user's address then, so the advice to start one is removed.
+/// Adds advice if TLS has failed, if the login has failed or is missing, or if the message names an advertised address that
+/// cannot be reached. A broker runs at the user's address then, so the advice to start one is removed.
 pub fn with_connection_hint(text: &str) -> String {
     let (text, hint) = match (remedy::split(text), advertised::hint(text)) {
         (Some((cause, hint)), _) => (cause, hint.to_owned()),
         (None, Some(hint)) => (text.to_owned(), hint),
+        (None, None) if text.contains(&format!("{ANONYMOUS} lacks the right")) => {
+            (text.to_owned(), remedy::LOG_IN.to_owned())
+        }
         (None, None) => return text.to_owned(),
     };
     format!("{}\n  hint: {hint}", text.replace(&format!("\n  hint: {UNREACHABLE}"), ""))
@@ -347,6 +351,14 @@ mod tests {
         let elected = text("elect a leader of topic a", "broker 9 has no replica");
         assert_eq!(elected, "elect a leader of topic a: broker 9 has no replica");
         assert!(text("list topics", "").starts_with("list topics: "));
+    }
+
+    #[test]
+    fn refusal_without_a_login_says_what_bypasses_contexts() {
+        let hinted =
+            |user| with_connection_hint(&format!("{user} lacks the right read on topic a"));
+        assert!(hinted(ANONYMOUS).contains("THALWEG_BROKER"));
+        assert!(!hinted("billing").contains("hint"));
     }
 
     #[test]

@@ -5,6 +5,9 @@
 
 use thalweg_client::{ErrorCode, SecurityProblem};
 
+/// The remedy for a missing login.
+pub(crate) const LOG_IN: &str = "add --user NAME or --token-file FILE; a context stores them, but --broker and THALWEG_BROKER bypass contexts";
+
 /// The text without the library's remedy, and the remedy for the command line. `None` if the text has no remedy.
 pub(crate) fn split(text: &str) -> Option<(String, &'static str)> {
     let problem = SecurityProblem::ALL.iter().find(|problem| text.contains(problem.remedy()))?;
@@ -44,9 +47,7 @@ const fn option(problem: SecurityProblem) -> &'static str {
         SecurityProblem::ClientCertificate => {
             "--cert-file and --key-file name a certificate that the broker's `tls.client_ca_file` accepts"
         }
-        SecurityProblem::LoginRequired => {
-            "add --user NAME or --token-file FILE; a context stores them, but --broker and THALWEG_BROKER bypass contexts"
-        }
+        SecurityProblem::LoginRequired => LOG_IN,
         SecurityProblem::LoginNotOffered => {
             "leave out --user and --token-file, also in the context, or set the broker's `access.mode` to report or enforce and check its listener's `logins`"
         }
