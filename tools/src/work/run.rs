@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use rustix::process::{Resource, getrlimit};
-use thalweg_client::{ErrorCode, Job, Worker};
+use thalweg_client::{AdminError, ErrorCode, Job};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 use tokio::task::{JoinError, JoinSet};
@@ -135,12 +135,13 @@ impl WorkArgs {
         if console.errors_are_terminal() {
             console.note(&format!("working on queue {}; Ctrl-C ends", self.group));
         }
+        let mut is_signalled = false;
         while shift.failure.is_none() {
             let idle_max = self.exit_when_idle.filter(|_| shift.running.is_empty());
             tokio::select! {
                 biased;
                 _ = signals.next() => {
-                    shift.on_signal(console);
+                    is_signalled = true;
                     break;
                 }
                 () = shift.stops.wanted.cancelled() => break,
@@ -156,7 +157,12 @@ impl WorkArgs {
                 () = tokio::time::sleep(idle_max.unwrap_or_default()), if idle_max.is_some() => break,
             }
         }
-        shift.end(worker, signals, console).await
+        // Close before the note about the signal, so that no job is locked after that note.
+        let closing = worker.close();
+        if is_signalled {
+            shift.on_signal(console);
+        }
+        shift.end(closing, signals, console).await
     }
 }
 
@@ -187,11 +193,10 @@ impl Shift {
     /// Waits for the running commands, and leaves the queue. The second signal terminates the commands.
     async fn end(
         mut self,
-        worker: Worker,
+        closing: impl Future<Output = Result<(), AdminError>>,
         mut signals: EndSignals,
         console: &Console,
     ) -> Result<(), Failure> {
-        let closing = worker.close();
         self.stops.closed.cancel();
         while !self.running.is_empty() {
             tokio::select! {
