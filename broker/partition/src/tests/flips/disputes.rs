@@ -29,15 +29,20 @@ fn committed_pair() -> (Node, Node) {
     (leader, follower)
 }
 
-/// Kills the broker, flips bit 1 of a byte of its second batch, and starts it again.
-fn restart_flipped(node: &Node, byte: usize) -> Node {
+/// Syncs the log, and flips bit 1 of a byte in the batch with this index. All batches have the same size.
+fn flip(node: &Node, batch: usize, byte: usize) {
     let reader = node.partition.reader();
     reader.sync().unwrap();
     node.table().checkpoint(&node.partition.directory);
     let segment = reader.folder().join(format!("{:020}{}", 0, FileKind::Log.suffix()));
     let first = BatchHeader::decode(&node.disk.read_small(&segment, 1 << 20).unwrap()).unwrap();
+    node.disk.flip_bit(&segment, batch * first.total_bytes() + byte, 1).unwrap();
+}
+
+/// Flips a bit in the broker's second batch, kills the broker, and starts it again.
+fn restart_flipped(node: &Node, byte: usize) -> Node {
+    flip(node, 1, byte);
     node.disk.kill();
-    node.disk.flip_bit(&segment, first.total_bytes() + byte, 1).unwrap();
     let settings = Settings::clone(&node.partition.settings());
     Node::start(node.disk.clone(), node.me.broker.get(), &settings).unwrap()
 }
@@ -116,12 +121,8 @@ fn follower_deletes_a_skipped_batch_if_its_leader_stays_damaged() {
     follower.follow(&leader, 2);
     follower.fetch(&leader);
     assert!(follower.partition.wants_copy(), "vacuous");
-    let reader = leader.partition.reader();
-    reader.sync().unwrap();
-    let segment = reader.folder().join(format!("{:020}{}", 0, FileKind::Log.suffix()));
-    let first = BatchHeader::decode(&leader.disk.read_small(&segment, 1 << 20).unwrap()).unwrap();
-    leader.disk.flip_bit(&segment, 2 * first.total_bytes() + SEQUENCE_BYTE, 1).unwrap();
-    assert!(reader.is_damaged_at(Offset::new(2)).unwrap());
+    flip(&leader, 2, SEQUENCE_BYTE);
+    assert!(leader.partition.reader().is_damaged_at(Offset::new(2)).unwrap());
     leader.partition.note_late_repair();
     assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
     assert_eq!(follower.partition.reader().local_start(), Offset::new(2));
