@@ -40,7 +40,8 @@ async fn two_replicas(cluster: &mut Cluster, topic: &str) -> [usize; 3] {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn new_replica_can_copy_a_damaged_log() {
-    let mut cluster = Cluster::start(&[]);
+    // Otherwise the leader may send its intact copy of a fresh batch from memory.
+    let mut cluster = Cluster::start(&["storage.recent_batches_memory_max=0"]);
     let admin = cluster.client().admin();
     for (topic, is_lost) in [("copied", false), ("lost", true)] {
         let [leader, other, new] = two_replicas(&mut cluster, topic).await;
