@@ -72,7 +72,7 @@ async fn short_retention_applies_once_all_brokers_have_it() {
 
 #[tokio::test]
 async fn default_of_the_cluster_reaches_running_partitions() {
-    let (_cluster, client) = start([&[], &[("cleanup.policy", "")], &[]]).await;
+    let (cluster, client) = start([&[], &[("cleanup.policy", "")], &[]]).await;
     let set = async |name: &str, value: &str| {
         within(client.admin().alter_cluster(AlterCluster::new().set(name, value))).await.unwrap()
     };
@@ -80,6 +80,8 @@ async fn default_of_the_cluster_reaches_running_partitions() {
     check_kept(&client).await;
     set("topic_defaults.cleanup.policy", "delete").await;
     until_deleted(&client, "events").await;
+    let agrees = |number| cluster.image(number).settings().disagreements().is_empty();
+    until("all brokers have the default", || (1..=3).all(agrees)).await;
     assert_eq!(within(client.admin().check_cluster(None)).await.unwrap().warnings, []);
 }
 

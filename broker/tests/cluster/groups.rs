@@ -5,7 +5,7 @@ use thalweg_broker::config::Address;
 use thalweg_client::{
     BrokerId, Client, CommitOffset, DescribedPartition, LeaderChoice, NewTopic, Offset, Record,
 };
-use thalweg_harness::until_async;
+use thalweg_harness::{until, until_async};
 
 use crate::support::{Cluster, number, partition_until, within};
 
@@ -18,6 +18,7 @@ async fn lag_in_partitions_of_other_leaders() {
         config.groups.lag_interval_ms = Millis::new(20);
         cluster.start_with(number, config);
     }
+    until("broker 2 is unfenced", || cluster.image(1).live_brokers().count() == 2).await;
     let client = cluster.client();
     let (admin, producer) = (client.admin(), client.producer().build().await.unwrap());
     // Each broker leads one of the two topics without copies.

@@ -5,13 +5,15 @@ use std::time::Duration;
 use thalweg_client::{
     Acknowledgement, BrokerId, Delivery, LeaderChoice, NewQueue, NewTopic, Record, Verdict,
 };
+use thalweg_harness::until;
 
-use crate::support::{Cluster, number, read_values, within};
+use crate::support::{Cluster, number, read_values, voters_until, within};
 
 #[tokio::test]
 async fn locks_and_key_order_survive_their_leader() {
     let mut cluster = Cluster::start(3);
     let client = cluster.client();
+    voters_until(&client, 3).await;
     let (admin, producer) = (client.admin(), client.producer().build().await.unwrap());
     for topic in ["jobs", "dead"] {
         within(admin.create_topic(NewTopic::new(topic).partitions(1).replication_factor(3)))
@@ -53,6 +55,8 @@ async fn locks_and_key_order_survive_their_leader() {
     assert_eq!(read_values(&client, "dead", 1).await, ["a1"]);
 
     within(admin.elect_leader("jobs", 0, LeaderChoice::Broker(coordinator))).await.unwrap();
+    let leader = |number| cluster.image(number).topic_named("jobs").unwrap().partitions[0].leader;
+    until("all brokers know the leader", || (1..=3).all(|it| leader(it) == coordinator)).await;
     decide(b1, Verdict::Accept).await;
     take("b2").await;
 

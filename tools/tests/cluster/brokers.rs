@@ -358,7 +358,9 @@ pub async fn lead(admin: &Admin, topics: &[&str], place: usize) {
     for topic in topics {
         for partition in in_sync(admin, topic).await.partitions {
             let choice = LeaderChoice::Broker(id(place));
-            admin.elect_leader(topic, partition.partition, choice).await.unwrap();
+            // A stall may have taken the broker out of the ISR for a moment.
+            let elect = async || admin.elect_leader(topic, partition.partition, choice).await;
+            until_async("the broker is elected", elect).await;
         }
     }
 }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::Value;
 use thalweg_harness::proxy::Peer;
-use thalweg_harness::{Ran, run, thalweg, until};
+use thalweg_harness::{Ran, run, thalweg, until, until_async};
 use tokio::time::Instant;
 
-use crate::brokers::{BROKERS, Cluster, id, in_sync, place};
+use crate::brokers::{BROKERS, Cluster, id, in_sync, place, voters};
 
 /// Below the timeouts of connections and requests, which a command that waits for a broker would run into.
 const PROMPT: Duration = Duration::from_secs(4);
@@ -15,6 +15,7 @@ const PROMPT: Duration = Duration::from_secs(4);
 /// A healthy cluster with a topic.
 async fn healthy_cluster() -> Cluster {
     let cluster = Cluster::start_with_shims(None, &[]);
+    voters(&cluster.client().admin()).await;
     cluster.run(&["topic", "create", "events", "-p", "3"]).good();
     in_sync(&cluster.client().admin(), "events").await;
     let checked = cluster.run(&["cluster", "check", "--wait"]).good();
@@ -132,6 +133,12 @@ async fn hanging_disk_is_named_without_waiting_for_it() {
         assert!(shown.contains("disk"), "{shown}");
     }
     assert_eq!(cluster.broker(sick).get("/metrics").0, 200);
+    // The check relies on the metadata, which learns of the disk a moment after its broker.
+    let admin = cluster.client().admin();
+    until_async("the metadata names the disk", async || {
+        admin.survey().await.is_ok_and(|it| it.cluster.brokers[sick].sickness.is_some())
+    })
+    .await;
     assert_ne!(refusal(&cluster, other), [""; 0]);
     cluster.shim(sick).release_syncs();
     cluster.run(&["cluster", "check", "--wait"]).good();

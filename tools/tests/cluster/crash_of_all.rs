@@ -107,6 +107,13 @@ async fn printed_command(cluster: &Cluster, place: usize, text: &str) -> Vec<Str
     command.split_whitespace().map(str::to_owned).collect()
 }
 
+/// Repeats the command until it succeeds, because a replica may halt before its broker is unfenced.
+async fn run_printed_command(cluster: &Cluster, place: usize, text: &str) {
+    let command = printed_command(cluster, place, text).await;
+    let command: Vec<&str> = command.iter().map(String::as_str).collect();
+    until("the command succeeds", || cluster.run(&command).code == 0).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn damaged_tail_is_restored_from_another_replica() {
@@ -227,8 +234,7 @@ async fn halted_replica_is_elected_by_the_printed_command() {
     assert_eq!(consume(&cluster, TOPIC), "first\n");
 
     cluster.start_one(COMPLETE);
-    let command = printed_command(&cluster, COMPLETE, "stopped replication").await;
-    cluster.run(&command.iter().map(String::as_str).collect::<Vec<_>>()).good();
+    run_printed_command(&cluster, COMPLETE, "stopped replication").await;
     in_sync(&admin, TOPIC).await;
     assert_eq!(consume(&cluster, TOPIC), "first\nlast\n");
     let (_, metrics) = cluster.broker(COMPLETE).get("/metrics");
@@ -251,10 +257,7 @@ async fn others_follow_an_elected_replica_with_other_bytes() {
     let source = folder_of(cluster.data(DIFFERENT), "source").join(format!("{:020}.log", 0));
     damage(&cluster, DIFFERENT, |bytes| *bytes = fs::read(source).unwrap());
     cluster.start_one(DIFFERENT);
-    let command = printed_command(&cluster, DIFFERENT, "different bytes").await;
-    let command: Vec<&str> = command.iter().map(String::as_str).collect();
-    // The replica may halt before its broker is unfenced.
-    until("the command succeeds", || cluster.run(&command).code == 0).await;
+    run_printed_command(&cluster, DIFFERENT, "different bytes").await;
     lead(&admin, &[TOPIC], VICTIM).await;
     assert_eq!(consume(&cluster, TOPIC), "new\n");
 }

@@ -1,7 +1,7 @@
 //! A broker fails halfway: it loses its duties, sends Kafka's clients away, and names the cause.
 
 use bytes::Bytes;
-use thalweg_client::{Admin, BrokerId};
+use thalweg_client::{Admin, AlterCluster, BrokerId, Client};
 use thalweg_harness::kafka::Connection;
 use thalweg_harness::proxy::Peer;
 use thalweg_harness::{Broker, DEADLINE, until};
@@ -264,8 +264,15 @@ async fn last_broker_still_names_itself_as_leader() {
 async fn leader_cut_off_from_the_controller_is_not_ready() {
     let mut cluster = Cluster::start(&[]);
     let (_, victim, mut connection) = connected_leader(&mut cluster).await;
-    let ends = [victim, (victim + BROKERS - 1) % BROKERS].map(Peer::Broker);
+    let controller = (victim + BROKERS - 1) % BROKERS;
+    let ends = [victim, controller].map(Peer::Broker);
     cluster.block(&[(ends[0], ends[1]), (ends[1], ends[0])]);
+    // With a shorter log of metadata, the victim cannot win an election.
+    let admin = Client::builder().bootstrap(cluster.address(controller)).build().unwrap().admin();
+    admin
+        .alter_cluster(AlterCluster::new().set("topic_defaults.retention.ms", "1d"))
+        .await
+        .unwrap();
     write_is_turned_away(&mut connection).await;
     is_sick(cluster.broker(victim), "cut_off", "cut off from the controller").await;
     cluster.block(&[]);

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use fastrand::Rng;
 use thalweg_client::{Client, ConsumeError, OnCorrupt, StartAt};
-use thalweg_harness::{Broker, DEADLINE, number, run, runtime, say, thalweg};
+use thalweg_harness::{Broker, DEADLINE, Turn, number, run, runtime, say, thalweg};
 use tokio::time::timeout;
 
 use crate::traffic::{Ledger, client, create, holds, patient, publish, publish_many};
@@ -173,6 +173,7 @@ const SETTINGS: &[&str] =
 #[test]
 #[ignore = "slow: runs real processes"]
 fn flipped_bits_are_found_and_never_returned() {
+    let _turn = Turn::take();
     let temp = tempfile::tempdir().unwrap();
     let data = temp.path().join("data");
     let partitions = i32::try_from(PARTITIONS * number("N").unwrap_or(1)).unwrap();

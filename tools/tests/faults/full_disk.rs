@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use thalweg_client::Client;
 use thalweg_harness::process::{self, ANY_PORT};
-use thalweg_harness::{Broker, runtime, say, thalweg};
+use thalweg_harness::{Broker, Turn, runtime, say, thalweg};
 use thalweg_shutdown::Image;
 
 use crate::traffic::{Ledger, client, create, holds, impatient, publish, publish_many, read};
@@ -87,6 +87,8 @@ async fn resumes(client: &Client, ledger: &mut Ledger) -> Duration {
 #[test]
 #[ignore = "needs root"]
 fn full_disk_serves_reads_and_recovers() {
+    // The tests that write most could delay the syncs whose time this test limits.
+    let _turn = Turn::take();
     let image = Image::create().unwrap();
     let log = image.beside("broker");
     let mut broker = serve(&image.mount_point().join("data"), &log);

@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use thalweg_harness::{Broker, runtime, say};
+use thalweg_harness::{Broker, Turn, runtime, say};
 
 use crate::traffic::{Ledger, client, create, holds, publish_many, read};
 
@@ -55,6 +55,7 @@ impl Drop for Group {
 #[test]
 #[ignore = "needs root"]
 fn broker_works_with_little_memory() {
+    let _turn = Turn::take();
     let group = Group::make().expect("root can create a control group");
     let temp = tempfile::tempdir().unwrap();
     let data = temp.path().join("data");

@@ -164,9 +164,10 @@ async fn fetch_offsets(client: Client, journal: Journal, stop: watch::Receiver<b
 pub async fn catch_up(client: &Client, group: &str, topics: &[&str]) {
     let (admin, mut ticks) = (client.admin(), interval(LOOK));
     for &topic in topics {
-        let ends = admin.list_offsets(topic, OffsetQuery::Latest).await.unwrap();
         loop {
             ticks.tick().await;
+            // A batch whose writer has given up may still be committed.
+            let Ok(ends) = admin.list_offsets(topic, OffsetQuery::Latest).await else { continue };
             let Ok(committed) = admin.group_offsets(group).await else { continue };
             let of_topic = committed.iter().filter(|it| it.topic.as_str() == topic);
             let done = of_topic.map(|it| it.offset.get()).sum::<i64>();

@@ -40,7 +40,10 @@ async fn version_rises_on_request_while_all_brokers_run() {
     until("the version can be raised", || cluster.run(&dry_run).code == 0).await;
     assert_eq!(version(cluster.run(STATUS)), OLD_VERSION);
 
-    assert!(cluster.run(UPGRADE).good().stdout.starts_with("raised the metadata version from 4"));
+    // The command may reach a broker whose metadata does not show the third broker's return yet.
+    let raise = || Some(cluster.run(UPGRADE)).filter(|ran| ran.code == 0);
+    let raised = until("the version is raised", raise).await;
+    assert!(raised.stdout.starts_with("raised the metadata version from 4"), "{raised:?}");
     for place in 0..BROKERS {
         let broker = cluster.broker(place);
         until("each broker knows", || version(broker.run(STATUS)) == NEW_VERSION).await;

@@ -92,7 +92,7 @@ async fn defaults_wait_for_version_5() {
     until("both brokers have reported", || says("All brokers use \"604800000\"")).await;
     assert!(stored("first"));
     first.run(&set).good();
-    assert!(!says("differ"));
+    until("the brokers agree", || !first.run(&check).good().stdout.contains("differ")).await;
 }
 
 /// Release 0.1.0 would open the logs without the records that only the journal has, so it must
