@@ -126,20 +126,20 @@ stop_reader() {
     wait "$pid" || true
 }
 
-# A long run and a short interval keep the time before the first upload small.
+# A long run and a short interval keep the time before the first upload small. A warm-up would count among the uploads.
 row_uploads() {
     local result control before share mib=$((2 * mib))
     for _ in $(round_numbers); do
         start_with_folder 1 store
         quietly topic create plain --partitions 4
-        control=$(rate produce --topic plain)
+        control=$(rate produce --topic plain --warm-up 0s)
         quietly topic delete plain --yes
         quietly topic create tiered --partitions 4 "${tiered[@]}"
         await "the first catalog is written" test -d "$stores/store/catalog"
         # The broker begins to upload after its next check of the store.
         sleep 0.5
         before=$(metric thalweg_tiering_uploaded_bytes_total)
-        result=$(rate produce --topic tiered)
+        result=$(rate produce --topic tiered --warm-up 0s)
         share=$(calculate "($(metric thalweg_tiering_uploaded_bytes_total) - $before) / 1048576")
         compare "producing with uploads to a folder, MB/s" "$result" "without tiering" "$control"
         compare "uploaded by the end of that run, MiB" "$share" produced "$mib"
