@@ -374,6 +374,7 @@ impl SendQueue {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::future::join;
     use tokio::sync::Semaphore;
 
     use super::*;
@@ -411,5 +412,20 @@ mod tests {
         let deadlines = [1, 3].map(|correlation| state.inflight[&correlation].deadline);
         assert_eq!(deadlines, [started_at + 15 * SECOND; 2]);
         assert_eq!(state.events.stats().throttled_ms, 10_000);
+    }
+
+    /// A caller reserves its place in the queue before it adds the request, and the connection may
+    /// end on another thread in between.
+    #[tokio::test]
+    async fn request_added_while_the_connection_ends_fails() {
+        let (queue, requests) = mpsc::channel(1);
+        let (frames, events) = (FrameReader::new(64), ConnectionEvents::default());
+        let task = Task::new(frames, None, "a:1".into(), requests, Arc::default(), events);
+        let reserved = queue.try_reserve().unwrap();
+        let (answer, mut outcome) = oneshot::channel();
+        let add = async { reserved.send(Outgoing { answer, ..request(1) }) };
+        join(task.fail(&End::Unused), add).await;
+        let error = outcome.try_recv().unwrap().err();
+        assert!(matches!(error, Some(CallError::Lost { sent: false, .. })), "{error:?}");
     }
 }

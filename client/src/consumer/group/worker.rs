@@ -304,3 +304,6 @@ impl Worker {
 
 /// The shortest wait, so that a deadline in the past does not cause a busy loop.
 const TICK: Duration = Duration::from_millis(1);
+
+#[cfg(test)]
+mod tests;

@@ -363,3 +363,71 @@ impl Consumer {
         Some(error)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use thalweg_protocol::batch::{BatchBuilder, Compression};
+    use thalweg_protocol::{
+        LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId,
+        TopicName,
+    };
+
+    use super::super::super::fetch_buffer::PartitionStart;
+    use super::super::super::options::ConsumerOptions;
+    use super::*;
+    use crate::client::Client;
+
+    const STOP: Offset = Offset::new(2);
+
+    /// A consumer whose partition was revoked after the first of two records in a batch. The fetcher
+    /// never runs, because the tests never yield.
+    fn revoked_within_a_batch() -> Consumer {
+        let client = Client::builder().bootstrap("127.0.0.1:9000").build().unwrap();
+        let starting = Consumer::start(&client, ConsumerOptions::default());
+        let mut consumer = starting.now_or_never().unwrap().unwrap();
+        let slot = consumer.shared.buffer().begin(&PartitionStart {
+            topic: TopicName::new("events").unwrap(),
+            id: TopicId::from_bytes([7; 16]),
+            partition: PartitionIndex::new(0),
+            at: Offset::ZERO,
+            last_epoch: LeaderEpoch::UNCHECKED,
+            origin: None,
+            stop: Some(STOP),
+            committed: None,
+        });
+        let mut builder = BatchBuilder::new(Compression::None, 1024);
+        for _ in 0..STOP.get() {
+            builder.try_append(TimestampMs::new(5), None, None, &[]).unwrap();
+        }
+        let records = builder.build(ProducerId::NONE, ProducerEpoch::new(-1), Sequence::new(-1));
+        consumer.shared.buffer().fetched(slot, &records, Vec::new()).unwrap();
+        let first = consumer.next().now_or_never().flatten().unwrap().unwrap();
+        assert_eq!(first.offset, Offset::ZERO);
+        consumer.shared.buffer().drop_partitions(&[slot]);
+        consumer
+    }
+
+    #[tokio::test]
+    async fn open_batch_of_a_revoked_partition_is_not_returned() {
+        let mut consumer = revoked_within_a_batch();
+        let rest = consumer.next_batch().now_or_never().flatten();
+        assert!(rest.is_none(), "{rest:?}");
+    }
+
+    /// The group's task may revoke the partition just after the handle has checked for a revocation.
+    #[tokio::test]
+    async fn revoked_partition_stays_revoked_at_its_end() {
+        let mut consumer = revoked_within_a_batch();
+        consumer.finish_batch();
+        assert_eq!(consumer.activity(0), Some(Activity::Gone));
+    }
+
+    #[tokio::test]
+    async fn revoked_partition_stays_revoked_after_damage() {
+        let mut consumer = revoked_within_a_batch();
+        let open = consumer.batch.take().unwrap();
+        consumer.corrupt(open.slot, &open.batch, "damaged");
+        assert_eq!(consumer.activity(0), Some(Activity::Gone));
+    }
+}
