@@ -77,7 +77,12 @@ impl Worker {
             buffer.drop_partitions(&all);
             buffer.set_open(false);
         }
-        self.begin_closing(Then::End { for_good, reply }, items);
+        let then = Then::End { for_good, reply };
+        match &mut self.closing {
+            // A temporary leave already commits the last records, and the caller needs that outcome.
+            Some(closing) => closing.then = then,
+            None => self.begin_closing(then, items),
+        }
     }
 
     /// The finished records that are not committed yet; empty with manual commits.

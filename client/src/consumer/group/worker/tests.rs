@@ -36,6 +36,11 @@ fn topic() -> TopicName {
     TopicName::new("events").unwrap()
 }
 
+fn refusal() -> CallError {
+    let error = ApiError::new(ErrorCode::InvalidRequest, "refused by the test");
+    CallError::Refused { address: ADDRESS.to_owned(), api: "CommitOffsets", error }
+}
+
 impl World {
     fn new(group: GroupOptions) -> Self {
         let client = ClientOptions { bootstrap: vec![ADDRESS.to_owned()], ..Default::default() };
@@ -53,6 +58,20 @@ impl World {
             initial_partitions: None,
         };
         Self { handle: start.spawn().0, shared, broker }
+    }
+
+    /// A member that has read a record, and leaves after a second without a poll.
+    async fn with_short_poll_interval() -> Self {
+        let mut world = Self::new(GroupOptions {
+            subscription: Some(Subscription { names: vec![topic()], pattern: None }),
+            session_timeout: HOUR,
+            auto_commit: Some(HOUR),
+            max_poll_interval: SECOND,
+            ..GroupOptions::default()
+        });
+        world.answer_lookup().await;
+        world.assign_and_read(Offset::ZERO).await;
+        world
     }
 
     /// Advances the clock until the worker sends its next request.
@@ -138,15 +157,7 @@ async fn due_commit_without_membership_looks_for_the_coordinator() {
 
 #[tokio::test(start_paused = true)]
 async fn close_ignores_the_commit_of_an_earlier_leave() {
-    let mut world = World::new(GroupOptions {
-        subscription: Some(Subscription { names: vec![topic()], pattern: None }),
-        session_timeout: HOUR,
-        auto_commit: Some(HOUR),
-        max_poll_interval: SECOND,
-        ..GroupOptions::default()
-    });
-    world.answer_lookup().await;
-    world.assign_and_read(Offset::ZERO).await;
+    let mut world = World::with_short_poll_interval().await;
 
     // The application stops asking for records. The commit succeeds only after the member has left.
     let late = world.request::<CommitOffsetsRequest>().await;
@@ -159,10 +170,27 @@ async fn close_ignores_the_commit_of_an_earlier_leave() {
     world.shared.polled();
     world.assign_and_read(Offset::new(1)).await;
     let outcome = world.close().await;
-    let error = ApiError::new(ErrorCode::InvalidRequest, "refused by the test");
-    let refusal = CallError::Refused { address: ADDRESS.to_owned(), api: "CommitOffsets", error };
-    world.request::<CommitOffsetsRequest>().await.failed(refusal);
+    world.request::<CommitOffsetsRequest>().await.failed(refusal());
     world.answer_heartbeat(MemberEpoch::LEAVE, None).await;
     let outcome = outcome.await.unwrap();
     assert!(matches!(outcome, Err(CommitError::Refused { .. })), "{outcome:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn close_during_a_leave_reports_the_failed_commit_of_that_leave() {
+    for is_closed_first in [true, false] {
+        let mut world = World::with_short_poll_interval().await;
+        let commit = world.request::<CommitOffsetsRequest>().await;
+        sleep(TICK).await;
+        let mut outcome = if is_closed_first { Some(world.close().await) } else { None };
+        sleep(TICK).await;
+        commit.failed(refusal());
+        sleep(TICK).await;
+        if !is_closed_first {
+            outcome = Some(world.close().await);
+        }
+        world.answer_heartbeat(MemberEpoch::LEAVE, None).await;
+        let outcome = outcome.unwrap().await.unwrap();
+        assert!(matches!(outcome, Err(CommitError::Refused { .. })), "{outcome:?}");
+    }
 }
