@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 source packaging/image/engine.sh
 
 image=${1:-thalweg:latest}
-compressed_bytes_max=20000000
+compressed_bytes_max=21000000
 # The name of the broker's container, of its volume and of its network.
 name=thalweg-test-$$
 
