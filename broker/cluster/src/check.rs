@@ -50,7 +50,7 @@ pub struct Finding {
 pub struct CheckResult {
     /// The reasons why the check fails.
     pub problems: Vec<Finding>,
-    /// Consequences of the stop that no waiting would avoid, and flaws that need not keep a script waiting.
+    /// Consequences of the stop that no waiting would avoid, and flaws that do not fail the check.
     pub warnings: Vec<Finding>,
 }
 

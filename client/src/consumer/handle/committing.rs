@@ -202,6 +202,9 @@ impl Consumer {
     }
 
     /// Like [`Self::close`], but a static member gives up its partitions, too.
+    ///
+    /// If the member has already left because the application stopped asking for records, its
+    /// partitions stay reserved until its session expires.
     pub async fn leave(self) -> Result<(), CommitError> {
         self.end(true).await
     }
