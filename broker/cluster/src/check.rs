@@ -282,7 +282,7 @@ impl Shortage {
             (Self::UnderReplicated, _) => ("under-replicated", "under-replicated"),
             (Self::MissingReplicas, _) => (
                 "missing-replicas",
-                "fewer replicas than the replication factor (see `thalweg cluster status`)",
+                "fewer replicas than the replication factor, until enough brokers have joined and copied the partitions",
             ),
             (Self::SingleReplica, _) => {
                 ("single-replica", "offline until the broker is back, for lack of another replica")
