@@ -105,6 +105,7 @@ pub use metadata::record::{
     QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, Record, RequestsAnswered, SaltKeyChosen,
     SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged, TIERING_SINCE,
     TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
+    WITNESSES_SINCE,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

@@ -104,7 +104,7 @@ settings! {
             Allowed::Form("a time (such as 1500 or 12h), or \"never\"");
         /// The metadata version of a cluster that this broker forms; with a lower version, brokers of an earlier release
         /// can join. Not set: the highest version that all brokers of `join` support. Later starts ignore it.
-        initial_metadata_version: Option<u16> = None, Allowed::Count(3, 5);
+        initial_metadata_version: Option<u16> = None, Allowed::Count(3, 6);
         /// The mode of the balancer in a cluster that this broker forms, until `thalweg cluster set balance=...` changes it.
         /// A cluster that this broker upgrades to metadata version 4 gets at most "heal".
         initial_balance: Balance = Balance::On, Allowed::OneOf(Balance::NAMES);

@@ -1,5 +1,6 @@
 //! `kafka-features`, and the other tools before an upgrade.
 
+use thalweg_broker::cluster::METADATA_VERSION;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::update_features::{FeatureUpdate, UpdateFeaturesRequest};
@@ -9,6 +10,7 @@ use crate::client::KafkaClient;
 use crate::support::{Fixture, create};
 
 const FEATURE: &str = "thalweg.version";
+const NEWEST: i16 = METADATA_VERSION.cast_signed();
 
 async fn start_at_version_3() -> (Fixture, KafkaClient) {
     let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(3));
@@ -39,25 +41,26 @@ fn update(levels: &[(&str, i16)]) -> UpdateFeaturesRequest {
 #[tokio::test]
 async fn feature_raises_the_metadata_version() {
     let (_fixture, mut client) = start_at_version_3().await;
-    let invalid: [&[_]; 3] = [&[(FEATURE, 2)], &[(FEATURE, 6)], &[(FEATURE, 5), ("other", 5)]];
+    let invalid: [&[_]; 3] =
+        [&[(FEATURE, 2)], &[(FEATURE, NEWEST + 1)], &[(FEATURE, NEWEST), ("other", 5)]];
     for levels in invalid {
         let response = client.call(1, &update(levels)).await;
         let codes = (response.error_code, response.results[0].error_code);
         assert_eq!(codes, (ErrorCode::INVALID_UPDATE_VERSION, ErrorCode::INVALID_UPDATE_VERSION));
     }
-    let dry_run = UpdateFeaturesRequest { validate_only: true, ..update(&[(FEATURE, 5)]) };
+    let dry_run = UpdateFeaturesRequest { validate_only: true, ..update(&[(FEATURE, NEWEST)]) };
     for request in [dry_run, update(&[(FEATURE, 3)]), update(&[])] {
         assert_eq!(client.call(2, &request).await.error_code, ErrorCode::NONE);
     }
-    assert_eq!(levels(&mut client).await, (5, 3));
+    assert_eq!(levels(&mut client).await, (NEWEST, 3));
 
     assert_eq!(client.call(2, &update(&[(FEATURE, 4)])).await.error_code, ErrorCode::NONE);
-    assert_eq!(levels(&mut client).await, (5, 4));
+    assert_eq!(levels(&mut client).await, (NEWEST, 4));
 
     for version in 0..=2 {
-        let response = client.call(version, &update(&[(FEATURE, 5)])).await;
+        let response = client.call(version, &update(&[(FEATURE, NEWEST)])).await;
         assert_eq!(response.error_code, ErrorCode::NONE);
-        assert_eq!(levels(&mut client).await, (5, 5));
+        assert_eq!(levels(&mut client).await, (NEWEST, NEWEST));
     }
 }
 
