@@ -147,6 +147,8 @@ impl Partition {
         if stepped.is_err() {
             self.waiters.fail();
         }
+        // Consumers may also wait at a follower, whose state machine has no effect for them.
+        self.waiters.wake_readers();
     }
 
     fn publish_role(&self, replica: &Replica) {

@@ -56,6 +56,21 @@ fn consumer_of_a_follower_waits_for_the_commit() {
 }
 
 #[test]
+fn consumer_of_a_follower_learns_that_its_role_ends() {
+    let endings: [fn(&Node); 2] =
+        [|node| node.partition.resign(), |node| node.partition.delete().unwrap()];
+    for end in endings {
+        let (_leader, follower) = committed(1);
+        assert_eq!(read(&follower, &request(1)), Ok(false));
+        let reader = Reader::new(vec![follower.partition.clone()]);
+        assert!(reader.changed().now_or_never().is_none());
+        end(&follower);
+        assert!(reader.changed().now_or_never().is_some());
+        assert_eq!(read(&follower, &request(1)), NOT_LEADER);
+    }
+}
+
+#[test]
 fn only_the_leader_rejects_a_position() {
     let (leader, follower) = committed(2);
     leader.partition.delete_below(Some(Offset::new(1))).unwrap();
