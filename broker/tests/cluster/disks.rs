@@ -90,21 +90,47 @@ async fn power_cut_moves_leadership_to_others() {
     assert_eq!(read_values(&client, &topic, 1).await, ["kept"]);
 }
 
-#[tokio::test]
-async fn blank_disk_counts_only_once_it_has_the_records() {
-    let mut cluster = Cluster::start_with_sole_controller(3);
-    let client = cluster.client_of(1);
-    let topic = topic_on(&client, &[2, 3], &[]).await;
-    partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
-    publish_value(&client, &topic, "kept").await;
-    cluster.abandon_broker(2);
-    partition_until(&client, &topic, "in sync on the other", |it| it.isr.len() == 1).await;
-    assert!(cluster.stop_broker(3));
+/// Starts broker 2 with an empty data folder, and with its HTTP port.
+fn start_blank(cluster: &mut Cluster) {
     std::fs::remove_dir_all(&cluster.config(2).data_dirs[0]).unwrap();
     let mut blank = cluster.config(2);
     blank.node_id = Some(BrokerId::new(2));
     blank.http_address = Some(Address::new("127.0.0.1", 0));
     cluster.start_with(2, blank);
+}
+
+#[tokio::test]
+async fn blank_disk_is_not_ready_while_it_copies() {
+    let mut cluster = Cluster::start_with_sole_controller(2);
+    let client = cluster.client_of(1);
+    let topic = topic_on(&client, &[1, 2], &[]).await;
+    partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
+    publish_value(&client, &topic, "kept").await;
+    assert!(cluster.stop_broker(2));
+    start_blank(&mut cluster);
+    // Poll without a pause, because the copy takes only milliseconds.
+    within(async { while cluster.get(2, "/readyz").await.0 != 200 {} }).await;
+    let described = client.admin().describe_topic(&topic).await.unwrap();
+    assert_eq!(described.partitions[0].isr.len(), 2);
+}
+
+#[tokio::test]
+async fn blank_disk_counts_only_once_it_has_the_records() {
+    let mut cluster = Cluster::start_with_sole_controller(3);
+    let client = cluster.client_of(1);
+    let topic = topic_on(&client, &[2, 3], &[]).await;
+    // Broker 2 would copy the topics of earlier attempts from broker 1, and be ready to serve them.
+    for other in client.admin().list_topics().await.unwrap() {
+        if other.name != topic {
+            client.admin().delete_topic(&other.name).await.unwrap();
+        }
+    }
+    partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
+    publish_value(&client, &topic, "kept").await;
+    cluster.abandon_broker(2);
+    partition_until(&client, &topic, "in sync on the other", |it| it.isr.len() == 1).await;
+    assert!(cluster.stop_broker(3));
+    start_blank(&mut cluster);
     state_until(&client, 2, "online").await;
     let advice = "thalweg cluster rebuild 2";
     until_async("the broker is no longer fenced", async || {

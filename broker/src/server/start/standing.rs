@@ -27,9 +27,7 @@ impl Parts {
         let table = Arc::clone(&self.table);
         let show = async move {
             let standing = show_standing(standing, &metadata, broker, &readiness);
-            let replicas = until(&metadata, |image| show_replicas(image, &table, &readiness));
-            let lost = until(&metadata, |image| show_lost_replicas(image, &table, &readiness));
-            tokio::join!(standing, replicas, lost);
+            tokio::join!(standing, show_first_catch_up(&metadata, &table, &readiness));
         };
         let show = async move { stop.run_until_cancelled(show).await };
         supervised(&self.listening.metrics).spawn(
@@ -74,18 +72,23 @@ async fn show_standing(
     }
 }
 
-/// Calls `is_done` with each image until it returns true.
-async fn until(metadata: &MetadataHandle, is_done: impl Fn(&Image) -> bool) {
+/// Reports the replicas that are behind or lost, until neither kind is left.
+async fn show_first_catch_up(metadata: &MetadataHandle, table: &Table, readiness: &Readiness) {
     let mut newest = metadata.subscribe();
+    let mut has_caught_up = false;
+    let mut has_all_replicas = false;
     loop {
         let image = Arc::clone(&newest.borrow_and_update());
-        if is_done(&image) || newest.changed().await.is_err() {
+        // In this order, a lost replica that begins to copy leaves no moment without a reason.
+        has_caught_up = has_caught_up || show_replicas(&image, table, readiness);
+        has_all_replicas = has_all_replicas || show_lost_replicas(&image, table, readiness);
+        if (has_caught_up && has_all_replicas) || newest.changed().await.is_err() {
             return;
         }
     }
 }
 
-/// Reports replicas that are not in sync, and returns whether there are none. Called until all have caught up for the first
+/// Reports replicas that are not in sync, and returns whether the broker has caught up. Called until all have caught up for the first
 /// time since the start. Rolling restarts wait for that; later it is no reason to direct clients elsewhere. Partitions
 /// without a leader do not count, because they may wait for brokers that start only once this one is ready; nor do replicas
 /// that are moving here, or lost replicas, see [`show_lost_replicas`].
@@ -109,7 +112,8 @@ fn show_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bool {
     });
     let Some((topic, partition)) = behind.next() else {
         readiness.ready("replicas");
-        return true;
+        // A broker that has lost all its replicas has not even begun to copy.
+        return lost.is_empty() || lost.len() < replica_count(image, me);
     };
     let (name, index, count) = (&topic.name, partition.index, 1 + behind.count());
     let reason = format!(
@@ -140,13 +144,16 @@ fn show_lost_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bo
         "{count} offline, {name}:{index} among them: the disk, folder or log is missing or unusable; bring it back and \
          restart this broker, or if it is lost, run `thalweg cluster rebuild {me}`"
     );
-    let own = image.partitions().filter(|(_, partition)| partition.replica(me).is_some());
-    if own.count() == count {
+    if replica_count(image, me) == count {
         readiness.not_ready(LOST_REPLICAS, reason);
     } else {
         readiness.limited(LOST_REPLICAS, reason);
     }
     false
+}
+
+fn replica_count(image: &Image, broker: BrokerId) -> usize {
+    image.partitions().filter(|(_, partition)| partition.replica(broker).is_some()).count()
 }
 
 fn at((topic, partition): (&Arc<Topic>, &Arc<Partition>)) -> TopicPartition {
