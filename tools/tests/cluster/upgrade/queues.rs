@@ -1,14 +1,15 @@
-//! A queue is refused below metadata version 5, and starts after the version is raised.
+//! A queue keeps its locks through an upgrade. Below metadata version 5 it is refused, and starts after the version is raised.
 
 use std::time::Duration;
 
+use thalweg_broker::cluster::QUEUES_SINCE;
 use thalweg_client::{
     Acknowledgement, Client, CommitOffset, Delivery, ErrorCode, NewQueue, NewTopic, Queue, Record,
     Verdict,
 };
 use thalweg_harness::{DEADLINE, program, run, until_async};
 
-use super::{old_program, raise_version, restart};
+use super::{old_program, old_version, raise_version, restart};
 use crate::brokers::{BROKERS, Cluster, in_sync, voters};
 
 const TOPIC: &str = "jobs";
@@ -48,9 +49,15 @@ async fn accept(queue: &Queue, delivery: &Delivery) {
     queue.acknowledge([acceptance]).await.remove(0).unwrap();
 }
 
+/// Turns the group into a queue at its offset, and locks the first job.
+async fn start_queue(client: &Client) -> Delivery {
+    client.admin().create_queue(ordered_queue()).await.unwrap();
+    take(&client.queue(GROUP), "first").await
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the earlier release"]
-async fn queue_starts_after_the_version_is_raised() {
+async fn queue_works_after_an_upgrade() {
     let old = old_program();
     let mut cluster = Cluster::start_release(&old);
     let client = cluster.client();
@@ -62,22 +69,29 @@ async fn queue_starts_after_the_version_is_raised() {
         producer.send(Record::to(TOPIC).key("k").value(value)).await.unwrap().await.unwrap();
     }
     admin.commit_group_offsets(GROUP, [CommitOffset::new(TOPIC, 0, 1)]).await.unwrap();
+    let old_has_queues = old_version() >= QUEUES_SINCE;
+    let locked = if old_has_queues { Some(start_queue(&client).await) } else { None };
 
     for place in 0..BROKERS {
         restart(&mut cluster, place, None, &TOPICS).await;
     }
-    assert_refused(&cluster.client()).await;
-    // The refused requests have written nothing that the earlier release cannot read.
+    if !old_has_queues {
+        assert_refused(&cluster.client()).await;
+    }
+    // This release has written nothing that the earlier release cannot read.
     restart(&mut cluster, 0, Some(&old), &TOPICS).await;
-    assert!(cluster.client().admin().create_queue(ordered_queue()).await.is_err());
+    if !old_has_queues {
+        assert!(cluster.client().admin().create_queue(ordered_queue()).await.is_err());
+    }
     restart(&mut cluster, 0, None, &TOPICS).await;
 
     raise_version(&mut cluster).await;
-    // The group of the earlier release becomes a queue at its offset.
     let client = cluster.client();
-    client.admin().create_queue(ordered_queue()).await.unwrap();
     let queue = client.queue(GROUP);
-    let first = take(&queue, "first").await;
+    let first = match locked {
+        Some(delivery) => delivery,
+        None => start_queue(&client).await,
+    };
 
     cluster.kill_all();
     cluster.start_together(&[0, 1, 2]);
@@ -94,7 +108,7 @@ async fn queue_starts_after_the_version_is_raised() {
     })
     .await;
 
-    // The command line of the earlier release shows the queue as a consumer group.
+    // The command line of the earlier release shows the queue, if only as a consumer group.
     for args in [&["group", "list"][..], &["group", "describe", GROUP]] {
         let mut command = program(&old);
         command.args(args).args(["--broker", &cluster.address(0), "--timeout", "1m"]);

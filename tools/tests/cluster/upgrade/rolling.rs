@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use fastrand::Rng;
+use thalweg_broker::cluster::DEFAULTS_SINCE;
 use thalweg_client::{Admin, ErrorCode, TransactionError};
 use thalweg_harness::{number, program, run, say, thalweg, until};
 use thalweg_test::history::Journal;
@@ -123,6 +124,9 @@ impl Rollout<'_> {
     /// Tries the commands that would write new records, through a broker of this release. The next downgrade shows that they
     /// have written nothing.
     fn refuses_operations(&mut self) {
+        if old_version() >= DEFAULTS_SINCE {
+            return;
+        }
         let place = self.releases.iter().position(|it| *it == Release::New).unwrap();
         let set = ["cluster", "set", "topic_defaults.retention.ms=1", "--timeout", "1m"];
         // A controller of the earlier release refuses the name, without this advice.

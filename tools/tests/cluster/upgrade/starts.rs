@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use thalweg_broker::cluster::DEFAULTS_SINCE;
 use thalweg_harness::{Broker, ClosedPort, program, run, thalweg, until};
 
 use super::{
@@ -66,25 +67,30 @@ fn old_broker_joins_only_a_cluster_of_its_version() {
 
 #[tokio::test]
 #[ignore = "needs the earlier release"]
-async fn defaults_wait_for_version_5() {
+async fn defaults_of_both_releases_are_compared() {
     let folder = tempfile::tempdir().unwrap();
     let data = |name: &str| folder.path().join(name);
     let set = ["cluster", "set", "topic_defaults.retention.ms=1d", "--timeout", "1m"];
     let check = ["cluster", "check", "--wait", "--timeout", "1m"];
     let first = start_at_old_version(&data("first"), &["topic_defaults.retention.ms=1h"]);
     first.run(&["topic", "create", "events"]).good();
-    first.run(&set).failed(1, &["needs metadata version 5", "thalweg cluster upgrade"]);
     let join = ["--join", first.address.as_str()];
     let mut second = Broker::spawn(&mut old(&data("second"), &join), &data("second"));
     let says = |text: &str| first.run(&check).stdout.contains(text);
-    until("the check compares both releases", || says("each broker uses its own value")).await;
+    let old_has_defaults = old_version() >= DEFAULTS_SINCE;
+    if old_has_defaults {
+        until("both releases have reported", || says("All brokers use \"604800000\"")).await;
+    } else {
+        first.run(&set).failed(1, &["needs metadata version 5", "thalweg cluster upgrade"]);
+        until("the check compares both releases", || says("each broker uses its own value")).await;
+    }
     assert_eq!(second.stop(), 0);
     let stored = |name: &str| {
         let files = std::fs::read_dir(data(name).join("metadata")).unwrap();
         let mut contents = files.filter_map(|file| std::fs::read(file.unwrap().path()).ok());
         contents.any(|bytes| String::from_utf8_lossy(&bytes).contains("topic_defaults"))
     };
-    assert!(!stored("first") && !stored("second"));
+    assert!(old_has_defaults || (!stored("first") && !stored("second")));
 
     let mut upgraded = serve(thalweg(), &data("second"), "127.0.0.1:0", &join);
     let _second = Broker::spawn(&mut upgraded, &data("second"));

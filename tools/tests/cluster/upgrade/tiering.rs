@@ -1,14 +1,19 @@
-//! Tiering is refused below metadata version 5, and takes the records of the earlier release after the version is raised.
+//! Both releases read and continue the objects of the other release. Below metadata version 5 tiering is refused, and takes the
+//! records of the earlier release after the version is raised.
 
 use std::fmt::Write;
+use std::path::Path;
 
+use thalweg_broker::cluster::TIERING_SINCE;
 use thalweg_client::{Admin, AlterTopic, NewTopic};
 use thalweg_harness::{program, run};
 
-use super::{old_program, raise_version, restart};
+use super::{old_program, old_version, raise_version, restart};
 use crate::brokers::{BROKERS, Cluster, lead, voters};
 use crate::tiering::bucket::{Bucket, QUICK};
 use crate::tiering::topic::{ENABLE, NAME, Topic, lines};
+
+const TIERED: [(&str, &str); 2] = [(ENABLE, "true"), ("local.retention.bytes", "1")];
 
 /// The reasons for which a new and an existing topic cannot be tiered.
 async fn refusals(admin: &Admin) -> [String; 2] {
@@ -17,9 +22,45 @@ async fn refusals(admin: &Admin) -> [String; 2] {
     [created.unwrap_err().to_string(), altered.unwrap_err().to_string()]
 }
 
+async fn restart_all(cluster: &mut Cluster, program: Option<&Path>) {
+    for place in 0..BROKERS {
+        restart(cluster, place, program, &[NAME]).await;
+    }
+}
+
+/// Uploads the offsets below 600, first with the earlier release, then with this build, and then with the earlier release again.
+async fn archive_with_both_releases(cluster: &mut Cluster, topic: &Topic, old: &Path) {
+    // The first start had no store.
+    restart_all(cluster, Some(old)).await;
+    topic.set(&TIERED).await;
+    topic.archive(0..200).await;
+    for (program, end) in [(None, 400), (Some(old), 600)] {
+        restart_all(cluster, program).await;
+        topic.archive(end - 200..end).await;
+        topic.assert_holds(0..end);
+    }
+}
+
+/// Appends the offsets below 600 during an upgrade and a downgrade, in which no topic can be tiered.
+async fn refuse_with_both_releases(cluster: &mut Cluster, topic: &Topic, old: &Path) {
+    topic.append(0..300);
+    restart_all(cluster, None).await;
+    for refusal in refusals(&cluster.client().admin()).await {
+        assert!(refusal.contains("thalweg cluster upgrade"), "{refusal}");
+    }
+    topic.append(300..600);
+
+    // Brokers with a store have written nothing that the earlier release cannot read.
+    for place in 0..BROKERS {
+        restart(cluster, place, Some(old), &[NAME]).await;
+        refusals(&cluster.client().admin()).await;
+    }
+    topic.assert_holds(0..600);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the earlier release"]
-async fn tiering_starts_after_the_version_is_raised() {
+async fn tiering_works_after_an_upgrade() {
     let (old, bucket) = (old_program(), Bucket::start());
     let mut config = String::new();
     for (key, value) in bucket.settings(&QUICK).iter().filter_map(|it| it.split_once('=')) {
@@ -34,30 +75,17 @@ async fn tiering_starts_after_the_version_is_raised() {
     let new = NewTopic::new(NAME).partitions(1).replication_factor(3);
     let new = new.config("segment.bytes", "16384").config("max.message.bytes", "8192");
     topic.admin.create_topic(new).await.unwrap();
-    topic.append(0..300);
-
-    for place in 0..BROKERS {
-        restart(&mut cluster, place, None, &[NAME]).await;
+    if old_version() >= TIERING_SINCE {
+        archive_with_both_releases(&mut cluster, &topic, &old).await;
+    } else {
+        refuse_with_both_releases(&mut cluster, &topic, &old).await;
+        assert_eq!(bucket.mock.keys(), Vec::<String>::new());
     }
-    for refusal in refusals(&cluster.client().admin()).await {
-        assert!(refusal.contains("thalweg cluster upgrade"), "{refusal}");
-    }
-    topic.append(300..600);
-
-    // Brokers with a store have written nothing that the earlier release cannot read.
-    for place in 0..BROKERS {
-        restart(&mut cluster, place, Some(&old), &[NAME]).await;
-        refusals(&cluster.client().admin()).await;
-    }
-    topic.assert_holds(0..600);
-    for place in 0..BROKERS {
-        restart(&mut cluster, place, None, &[NAME]).await;
-    }
-    assert_eq!(bucket.mock.keys(), Vec::<String>::new());
+    restart_all(&mut cluster, None).await;
 
     raise_version(&mut cluster).await;
     let topic = Topic::at(&cluster.addresses());
-    topic.set(&[(ENABLE, "true"), ("local.retention.bytes", "1")]).await;
+    topic.set(&TIERED).await;
     topic.archive(600..900).await;
     cluster.kill_all();
     cluster.start_together(&[0, 1, 2]);
