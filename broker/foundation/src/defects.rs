@@ -46,6 +46,10 @@ defects! {
     KeepSyncedEnd = "keep-synced-end",
     /// Write a recovery point before everything below it is synced.
     CheckpointBeforeSync = "checkpoint-before-sync",
+    /// Take the first file of a log for its start, although no deletion was recorded.
+    TakeGapForDeletion = "take-gap-for-deletion",
+    /// Delete batches before their leader epochs are saved.
+    DeleteBeforeEpochs = "delete-before-epochs",
     /// Report a frame of the journal as synced without syncing it.
     SkipJournalSync = "skip-journal-sync",
     /// Reuse a file of the journal before its logs are synced in place.

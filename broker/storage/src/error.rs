@@ -33,16 +33,6 @@ pub enum LogError {
     Folder(#[from] FolderError),
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
-    /// The partition's folder exists, but contains no data file.
-    #[error(
-        "{}: no data file is left, although records below offset {recovery_point} were synced; \
-         restore the files or delete the topic", path.display()
-    )]
-    Emptied {
-        path: PathBuf,
-        /// Everything below it had been synced, so files are missing and not merely unwritten.
-        recovery_point: Offset,
-    },
     /// The folder belongs to another topic, or its `partition.metadata` cannot be read.
     #[error(
         "{}: {reason}; if the folder was not copied or renamed, delete this file and restart the \

@@ -87,6 +87,7 @@ pub use search::{
 pub use segment::{BadRange, RecentBudget};
 pub use state::{
     COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError, EpochStart, EpochTable, FileKind, FileName,
-    FolderName, FolderState, METADATA_FILE, PartitionMetadata, PartitionMetadataError, checkpoint,
+    FolderName, FolderState, METADATA_FILE, PartitionMetadata, PartitionMetadataError, StartMark,
+    checkpoint,
 };
 pub use sync::{Flush, FlushLimits, GroupCommit, SyncResult, Urgency};

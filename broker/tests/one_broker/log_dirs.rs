@@ -2,7 +2,7 @@
 
 use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::Address;
-use thalweg_client::{AlterTopic, ErrorCode, NewTopic};
+use thalweg_client::{AlterTopic, ConsumeError, ErrorCode, NewTopic, StartAt};
 use thalweg_harness::{copy_folder, until};
 
 use crate::support::{Fixture, create, numbered, publish, read, values, within};
@@ -197,7 +197,7 @@ async fn older_metadata_deletes_nothing() {
 }
 
 #[tokio::test]
-async fn folder_without_data_files_is_offline() {
+async fn folder_without_data_files_keeps_its_offsets() {
     let mut fixture = Fixture::start();
     let client = fixture.client();
     create(&client, "emptied", 1, &[]).await;
@@ -208,9 +208,11 @@ async fn folder_without_data_files_is_offline() {
     assert!(fixture.stop());
     std::fs::remove_file(folder.join("00000000000000000000.log")).unwrap();
     fixture.restart_with(|_| {});
-    let offline = fixture.broker().offline_partitions();
-    assert_eq!(offline.len(), 1);
-    assert!(offline[0].1.contains("no data file is left"), "{}", offline[0].1);
+    let consumer = fixture.client().consumer().topic("emptied", StartAt::Earliest).build();
+    let mut consumer = within(consumer).await.unwrap();
+    let error = within(consumer.next()).await.unwrap().unwrap_err();
+    let ConsumeError::Corrupt { next_good, .. } = error else { panic!("{error:?}") };
+    assert_eq!(next_good.get(), 10);
 }
 
 fn partition_folder(fixture: &Fixture) -> std::path::PathBuf {

@@ -1,8 +1,8 @@
 //! Deleting records below an offset, on request or by retention.
 //!
-//! Owns the log start. Deletes only whole segments, oldest first, and needs no free space for that.
-//! Their bytes stay readable for responses that still hold them. `reclaim.rs` frees parts of
-//! segments.
+//! Owns the log start. Saves the epochs, records the new start (`start_mark.rs`), and then deletes
+//! whole segments, oldest first. Needs no free space for that. Their bytes stay readable for
+//! responses that still hold them. `reclaim.rs` frees parts of segments.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,6 +14,7 @@ use super::retention::{ActivePolicy, RetentionLimits, RetentionState, SegmentAge
 use crate::error::LogError;
 use crate::read::LogReader;
 use crate::segment::{Lookup, Segment, Segments};
+use crate::state::EpochTable;
 
 /// Some applications delete all records again and again. On a disk with space, a smaller active
 /// segment is not worth the syncs of a roll each time.
@@ -100,14 +101,24 @@ impl Log {
         segments.as_slice().iter().enumerate().map(age).collect()
     }
 
-    fn raise_log_start(&self, to: Offset) -> Result<(), LogError> {
+    fn raise_log_start(&mut self, to: Offset) -> Result<(), LogError> {
+        if to <= self.local_start() {
+            return Ok(());
+        }
+        let folder = self.shared.partition_dir.path.clone();
         if self.reader().synced_end() < to && self.has_producers() {
             // After a power loss the log would continue at its start without the producers of the lost batches.
-            let folder = &self.shared.partition_dir.path;
-            self.reader().sync().map_err(|error| self.failed("sync", folder, error))?;
+            self.reader().sync().map_err(|error| self.failed("sync", &folder, error))?;
         }
+        let saved = self.reader().save_epochs_below(to);
+        saved.map_err(|error| LogError::io("save the epochs in", &folder, error))?;
+        self.mark_start(to)
+            .map_err(|error| self.failed("record the log start in", &folder, error))?;
         self.shared.log_start.fetch_max(to.get(), Ordering::AcqRel);
-        self.change_epochs(|epochs| epochs.trim_below(to));
+        // The file stays as it is, because a start trims it, too.
+        let mut epochs = EpochTable::clone(&self.epochs());
+        epochs.trim_below(to);
+        self.shared.epochs.store(Arc::new(epochs));
         Ok(())
     }
 
@@ -151,10 +162,11 @@ impl Log {
         self.store_segments(Segments::new(stay.to_vec()));
         self.split = None;
         let mut removed = DeletedSegments::default();
+        // The first sync stores the mark of the log start.
+        self.shared.folder_names.changed();
         for segment in leave {
             // A crash can bring back any deleted file whose removal was not synced. Delete one segment at a time, each
-            // after a sync, so that there is never a gap. Unlike a checkpoint of the log start, this needs no space on
-            // a full disk.
+            // after a sync, so that there is never a gap.
             self.sync_folder_if_dirty()?;
             let path = segment.log_path();
             segment.retire().map_err(|error| self.failed("retire", &path, error))?;

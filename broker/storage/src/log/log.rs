@@ -31,7 +31,7 @@ use crate::log_dir::SegmentAppend;
 use crate::producer::{ProducerLimits, ProducerTable};
 use crate::read::{LogReader, Shared};
 use crate::segment::Segments;
-use crate::state::{EpochTable, FileKind, FileName};
+use crate::state::{EpochTable, FileKind, FileName, StartMark};
 
 /// Bytes appended between two producer snapshots. Also the limit for how much a restart after a crash has to walk,
 /// header by header, to restore the producers.
@@ -58,6 +58,8 @@ pub struct Log {
     pub(crate) append_times: AppendTimes,
     /// The last split of the oldest segment, until its file is shortened.
     pub(crate) split: Option<PendingSplit>,
+    /// The mark in the folder, if there is one.
+    pub(crate) start_mark: Option<StartMark>,
 }
 
 impl Log {

@@ -24,6 +24,7 @@ mod repetition;
 mod retention;
 mod roll;
 mod split;
+mod start_mark;
 mod start_state;
 mod transactions;
 mod truncate;

@@ -19,7 +19,8 @@ use crate::producer::{AfterTruncation, ProducerTable};
 use crate::segment::{AbortedIndex, PartitionDir, Segment, Segments};
 use crate::state::{COMPACTION_FILE, CompactionProgress, EpochTable, FileKind};
 
-/// An empty file: the names in the folder may not be on stable storage, because a truncation was interrupted.
+/// An empty file: a truncation was interrupted. The names in the folder may not be on stable storage, and neither the mark
+/// of the log start nor the epochs may match the segments.
 pub(crate) const TRUNCATION_FILE: &str = "truncation.tmp";
 
 /// One log while it is truncated.
@@ -71,6 +72,10 @@ impl<'a> OngoingTruncation<'a> {
         };
         log.change_compaction_progress(progress)?;
         log.mark_truncation()?;
+        if end < log.local_start() {
+            // From now on a start must ignore the mark of the log start.
+            log.sync_folder_now()?;
+        }
         let sealed = self.plan.sealed.as_ref().map(|sealed| &sealed.segment);
         for segment in self.obsolete.iter().chain(sealed) {
             let path = segment.path(FileKind::AbortedIndex);
@@ -127,6 +132,9 @@ impl<'a> OngoingTruncation<'a> {
         list.truncate(self.plan.kept);
         list.extend(self.plan.sealed.iter().map(|sealed| Arc::new(sealed.seal())));
         if list.is_empty() {
+            let marked = log.mark_start(self.plan.end);
+            let folder = &log.shared.partition_dir.path;
+            marked.map_err(|error| log.failed("record the log start in", folder, error))?;
             log.shared.log_start.store(self.plan.end.get(), Ordering::Release);
         }
         list.push(Arc::clone(&active));
@@ -163,9 +171,9 @@ impl<'a> OngoingTruncation<'a> {
     pub(super) fn sync_exchange(&mut self) -> Result<(), LogError> {
         let (log, end) = (&mut *self.log, self.plan.end);
         log.sync_folder_now()?;
-        // If this fails, the next start syncs the folder once more.
-        let PartitionDir { fs, path, .. } = &*log.shared.partition_dir;
-        drop(fs.remove(&path.join(TRUNCATION_FILE)));
+        if !self.plan.starts_over {
+            log.unmark_truncation();
+        }
         // Not earlier: this syncs the folder, and the new segment must not become durable together with records that it
         // replaces.
         if let Some(producers) = &self.producers {
@@ -287,6 +295,12 @@ impl Log {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Removes the [`TRUNCATION_FILE`]. If that fails, the next start syncs the folder once more.
+    pub(crate) fn unmark_truncation(&self) {
+        let PartitionDir { fs, path, .. } = &*self.shared.partition_dir;
+        drop(fs.remove(&path.join(TRUNCATION_FILE)));
     }
 
     /// Syncs the partition's folder, even if no change of a name was reported.

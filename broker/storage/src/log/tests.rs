@@ -21,6 +21,7 @@ mod half_done;
 mod idle;
 mod lost_range;
 mod mapped;
+mod missing;
 mod nonblocking;
 mod preallocation;
 mod producers;
@@ -456,22 +457,6 @@ fn offsets_are_never_reused() {
     assert_eq!(it.append(1).base_offset, offset(6));
     assert!(matches!(it.read(3), Err(ReadError::Corrupt { .. })));
     assert_eq!(it.reopen(7).bad_ranges, [range], "and the next start finds the same");
-}
-
-#[test]
-fn missing_data_files_are_an_error() {
-    let mut it = Fixture::new();
-    it.append(3);
-    it.log = None;
-    it.disk.remove(&it.path(0, FileKind::Log)).unwrap();
-    let checkpointed = CheckpointedState {
-        recovery_point: offset(3),
-        clean: false,
-        log_start: offset(0),
-        last_appends: Vec::new(),
-    };
-    let opened = Log::open_from_state(&it.dir, partition(), it.options.clone(), &checkpointed, NOW);
-    assert!(matches!(opened, Err(LogError::Emptied { .. })), "{opened:?}");
 }
 
 #[test]

@@ -106,6 +106,8 @@ impl Log {
         let folder = self.shared.partition_dir.path.clone();
         // There may be no append for hours, and until then the replica counts by its synced end.
         self.reader().sync().map_err(|error| self.failed("sync", &folder, error))?;
+        // Only now the file of the epochs describes the new log.
+        self.unmark_truncation();
         Ok(())
     }
 

@@ -40,10 +40,14 @@ pub(crate) struct Shared {
     pub(crate) epochs: ArcSwap<EpochTable>,
     /// Whether the epochs in the file are outdated or not synced.
     pub(crate) epochs_dirty: AtomicBool,
+    /// Allows one write of the epochs at a time. Lock order: after `syncing`.
+    pub(crate) saving_epochs: Mutex<()>,
     /// See [`RecoveryReport::is_complete`](crate::RecoveryReport::is_complete).
     pub(crate) was_complete: AtomicBool,
     /// Whether recovery truncated bytes.
     pub(crate) was_truncated: AtomicBool,
+    /// See [`LogReader::unexplained_gap`].
+    pub(crate) has_unexplained_gap: AtomicBool,
     /// Allows one sync at a time.
     pub(crate) syncing: Mutex<()>,
     /// The time of the last append, by the broker's clock.
@@ -229,6 +233,11 @@ impl LogReader {
     /// that never had damage.
     pub fn bad_ranges(&self) -> Vec<BadRange> {
         self.ranges_of(|segment| segment.bad().all())
+    }
+
+    /// The damaged range that reaches the log end, if there is one.
+    pub fn damaged_tail(&self) -> Option<BadRange> {
+        self.bad_ranges().into_iter().find(|range| range.next_good >= self.log_end())
     }
 
     /// The damaged ranges that reads, scrubs and compaction have found since the last call.

@@ -57,6 +57,22 @@ impl LogReader {
         })
     }
 
+    /// Makes the epochs below `end` independent of their batches, which are about to be deleted. After an error the
+    /// directory is offline.
+    pub(crate) fn save_epochs_below(&self, end: Offset) -> io::Result<()> {
+        if planted(Defect::DeleteBeforeEpochs) {
+            return Ok(());
+        }
+        if end <= self.recovery_point() {
+            return Ok(());
+        }
+        self.check_online()?;
+        self.save_epochs().inspect_err(|error| {
+            self.dir()
+                .fail(&format!("cannot save the epochs in {}: {error}", self.folder().display()));
+        })
+    }
+
     fn check_online(&self) -> io::Result<()> {
         if planted(Defect::RetryFailedSync) {
             return Ok(());
@@ -97,6 +113,8 @@ impl LogReader {
     /// restart reads the epochs from the batches, but it would trust an outdated file.
     pub(crate) fn save_epochs(&self) -> io::Result<()> {
         let shared = &self.shared;
+        // Also waits for a write that another thread has begun. If that write fails, the flag is set again.
+        let _one_at_a_time = shared.saving_epochs.locked();
         if !shared.epochs_dirty.swap(false, Ordering::AcqRel) {
             return Ok(());
         }
@@ -114,7 +132,7 @@ impl LogReader {
                     }
                 }
             }
-            other => other,
+            other => other.inspect_err(|_| shared.epochs_dirty.store(true, Ordering::Release)),
         }
     }
 

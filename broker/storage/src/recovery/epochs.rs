@@ -36,20 +36,26 @@ pub(super) struct StoredEpochs {
     /// Empty if the file is missing or cannot be decoded.
     pub(super) table: EpochTable,
     /// The file is current below this offset. Above, it may lack epochs or have truncated epochs.
-    recovery_point: Offset,
-    /// Whether the file is on stable storage. It is if it has no epoch above the recovery point,
-    /// because a synced end is published only after the epochs below it were synced.
+    saved_end: Offset,
+    /// Whether the file is on stable storage. It is if it has no epoch above `saved_end`, because
+    /// the recovery point and the log start rise only after the epochs below them were synced.
     is_durable: bool,
 }
 
 impl StoredEpochs {
-    pub(super) fn read(partition_dir: &PartitionDir, checkpointed: &CheckpointedState) -> Self {
+    /// `recorded_start` is the offset in the mark of the log start.
+    pub(super) fn read(
+        partition_dir: &PartitionDir,
+        checkpointed: &CheckpointedState,
+        recorded_start: Offset,
+    ) -> Self {
         let path = partition_dir.path.join(EPOCH_FILE);
         let bytes = partition_dir.fs.read_small(&path, EpochTable::FILE_BYTES_MAX).ok();
         let table = bytes.and_then(|bytes| EpochTable::decode(&bytes).ok()).unwrap_or_default();
-        let CheckpointedState { recovery_point, clean, .. } = *checkpointed;
-        let is_durable = clean || table.entries().iter().all(|it| it.start < recovery_point);
-        Self { table, recovery_point, is_durable }
+        let saved_end = checkpointed.recovery_point.max(recorded_start);
+        let is_durable =
+            checkpointed.clean || table.entries().iter().all(|it| it.start < saved_end);
+        Self { table, saved_end, is_durable }
     }
 
     /// The epochs of a log that ends at `log_end`, and has the epochs `tail` above the recovery
@@ -61,7 +67,7 @@ impl StoredEpochs {
             let is_in_tail = |epoch| tail.entries().iter().any(|entry| entry.epoch == epoch);
             let shared = self.table.entries().iter().rfind(|entry| is_in_tail(entry.epoch));
             let shared_end = shared.map_or(Offset::ZERO, |entry| entry.start.plus(1));
-            epochs.truncate_to(self.recovery_point.max(shared_end).min(log_end));
+            epochs.truncate_to(self.saved_end.max(shared_end).min(log_end));
             epochs.extend(tail);
         }
         epochs
@@ -86,7 +92,9 @@ impl StoredEpochs {
             log.shared.epochs.store(Arc::new(epochs));
         }
         let is_durable = self.is_durable || self.is_emptied(log.log_end());
-        let is_saved = is_durable && self.table == *log.epochs();
+        let mut saved = self.table.clone();
+        saved.trim_below(log.local_start());
+        let is_saved = is_durable && saved == *log.epochs();
         log.shared.epochs_dirty.store(!is_saved, Ordering::Release);
         Ok(is_wrong)
     }

@@ -9,6 +9,7 @@ mod outcome;
 mod rebuild;
 mod recover;
 mod skipped;
+mod start;
 mod tail;
 
 pub use checkpointed_state::CheckpointedState;

@@ -1,7 +1,7 @@
 //! Creating a log, and opening an existing one.
 //!
-//! Owns the order of steps: check the folder's identity, remove leftovers, recover the segments (see `recover.rs`),
-//! then epochs and producers. A missing folder is an error and never created again.
+//! Owns the order of steps: check the folder's identity, remove leftovers, recover the segments (see `recover.rs`
+//! and `start.rs`), then epochs and producers. A missing folder is an error and never created again.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,6 +15,7 @@ use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use super::checkpointed_state::CheckpointedState;
 use super::epochs::StoredEpochs;
 use super::recover::{DataFile, Recovery, RecoveryReport};
+use super::start::{StoredStart, age_gaps, missing_segment};
 use crate::compaction::finish_interrupted_runs;
 use crate::error::LogError;
 use crate::log::{ActiveSegment, AppendTimes, Log, LogOptions, TRUNCATION_FILE};
@@ -23,7 +24,7 @@ use crate::producer::ProducerTable;
 use crate::read::{Shared, Unstable};
 use crate::segment::{PartitionDir, Preallocation, RecentBatches, Segment, Segments};
 use crate::state::{
-    CompactionProgress, EpochTable, FileKind, FileName, METADATA_FILE, PartitionMetadata,
+    CompactionProgress, EpochTable, FileKind, FileName, METADATA_FILE, PartitionMetadata, StartMark,
 };
 use crate::sync::{FolderNames, LogEnds};
 
@@ -86,24 +87,18 @@ impl Log {
             dir.distrust_page_cache();
             LogError::io("recover the log in", &partition_dir.path, error)
         };
-        sync_interrupted_truncation(&partition_dir).map_err(failed)?;
+        let mut start = StoredStart::read(&partition_dir).map_err(failed)?;
         let finished_exchanges = finish_interrupted_runs(&partition_dir).map_err(failed)?;
         let (found, skipped) = list(&partition_dir)?;
-        if found.is_empty()
-            && checkpointed.recovery_point.max(checkpointed.log_start) > Offset::ZERO
-        {
-            // An open log always has a segment, so something else has removed the files.
-            return Err(LogError::Emptied {
-                path: partition_dir.path.clone(),
-                recovery_point: checkpointed.recovery_point,
-            });
+        if found.is_empty() {
+            // No release deletes the last segment of a log, so a gap cannot be an unfinished deletion.
+            start.ensure_mark(&partition_dir, checkpointed.log_start).map_err(failed)?;
         }
-        let stored = StoredEpochs::read(&partition_dir, checkpointed);
-        let recovered = recover(&partition_dir, found, &stored, &options, checkpointed, now);
-        let Recovered { segments, log_end, epochs, suspects, names_synced, mut report } =
+        let stored = StoredEpochs::read(&partition_dir, checkpointed, start.recorded());
+        let recovered = recover(&partition_dir, found, start, &stored, &options, checkpointed, now);
+        let Recovered { segments, log_start, log_end, epochs, suspects, names_synced, mut report } =
             recovered.map_err(failed)?;
         report.finished_exchanges = finished_exchanges;
-        let log_start = log_start(&segments, checkpointed, log_end);
         let compaction_progress =
             CompactionProgress::load(&*partition_dir.fs, &partition_dir.path, log_end)
                 .map_err(failed)?;
@@ -112,7 +107,10 @@ impl Log {
         if !names_synced {
             shared.folder_names.changed();
         }
-        let mut log = Self::around(shared, options, checkpointed, now);
+        let is_unexplained = report.missing_start.take_if(|_| start.mark.is_none()).is_some();
+        shared.has_unexplained_gap.store(is_unexplained, Ordering::Release);
+        report.bad_ranges.splice(..0, report.missing_start);
+        let mut log = Self::around(shared, options, checkpointed, start.mark, now);
         report.has_corrected_epochs = stored.check(&log.reader(), suspects).map_err(failed)?;
         report.bad_ranges.extend(log.reader().take_new_bad_ranges());
         log.resume_skipped(skipped).map_err(failed)?;
@@ -120,6 +118,13 @@ impl Log {
         log.publish_producers();
         log.hold_uncommitted_aborts().map_err(failed)?;
         log.reader().save_epochs().map_err(failed)?;
+        if !is_unexplained {
+            log.mark_start(log_start).map_err(failed)?;
+        }
+        if start.was_truncating {
+            partition_dir.fs.sync_folder(&partition_dir.path).map_err(failed)?;
+            log.unmark_truncation();
+        }
         for segment in log.shared.segments.load().as_slice() {
             // So that thousands of quiet partitions keep no file open.
             segment.slot().close();
@@ -132,6 +137,7 @@ impl Log {
         shared: Arc<Shared>,
         options: LogOptions,
         checkpointed: &CheckpointedState,
+        start_mark: Option<StartMark>,
         now: TimestampMs,
     ) -> Self {
         let segments = shared.segments.load();
@@ -157,6 +163,7 @@ impl Log {
             checked_segment: None,
             append_times: AppendTimes::default(),
             split: None,
+            start_mark,
         }
     }
 }
@@ -181,12 +188,6 @@ const fn goes_with_log(kind: FileKind) -> bool {
     matches!(kind, FileKind::OffsetIndex | FileKind::TimeIndex | FileKind::TransactionIndex)
 }
 
-/// Syncs the names that an interrupted truncation has left in the page cache. [`list`] removes its file.
-fn sync_interrupted_truncation(partition_dir: &PartitionDir) -> io::Result<()> {
-    let PartitionDir { fs, path, .. } = partition_dir;
-    if fs.exists(&path.join(TRUNCATION_FILE)) { fs.sync_folder(path) } else { Ok(()) }
-}
-
 /// Lists the data files of the folder and the offsets of skipped damage, and deletes what is left
 /// over from earlier deletions.
 fn list(partition_dir: &PartitionDir) -> Result<(Vec<DataFile>, BTreeSet<Offset>), LogError> {
@@ -205,7 +206,10 @@ fn list(partition_dir: &PartitionDir) -> Result<(Vec<DataFile>, BTreeSet<Offset>
         drop(partition_dir.fs.remove(&name.path(&partition_dir.path)));
     }
     partition_dir.remove_companions_of(&listed, |base| !logs.contains(&base));
-    for path in listed.iter().filter(|path| path.extension().is_some_and(|it| it == "tmp")) {
+    let is_mark =
+        |path: &Path| path.ends_with(TRUNCATION_FILE) || StartMark::of_file(path).is_some();
+    let temporary = listed.iter().filter(|path| path.extension().is_some_and(|it| it == "tmp"));
+    for path in temporary.filter(|path| !is_mark(path)) {
         // The unfinished replacement of a file, left by a crash.
         drop(partition_dir.fs.remove(path));
     }
@@ -224,6 +228,7 @@ fn list(partition_dir: &PartitionDir) -> Result<(Vec<DataFile>, BTreeSet<Offset>
 /// The result of walking the segments.
 struct Recovered {
     segments: Segments,
+    log_start: Offset,
     log_end: Offset,
     epochs: EpochTable,
     /// Batches that have another epoch than the file.
@@ -236,18 +241,22 @@ struct Recovered {
 fn recover(
     partition_dir: &Arc<PartitionDir>,
     files: Vec<DataFile>,
+    start: StoredStart,
     stored: &StoredEpochs,
     options: &LogOptions,
     checkpointed: &CheckpointedState,
     now: TimestampMs,
 ) -> io::Result<Recovered> {
     let map_bytes = u64::from(options.segment_bytes);
+    let answered_start = checkpointed.log_start;
+    let log_start = answered_start.max(start.recorded());
+    let checkpointed = &CheckpointedState { log_start, ..checkpointed.clone() };
     let mut walk = Recovery::new(partition_dir, files, &stored.table, checkpointed, map_bytes);
     walk.run()?;
-    let Recovery { mut segments, log_end, tail_epochs, suspects, report, resumes, .. } = walk;
-    // Nobody has noted the deletion of the segments before the first one, so a power loss could restore them.
-    let is_interrupted_deletion =
-        segments.first().is_some_and(|first| first.base_offset() > checkpointed.log_start);
+    let Recovery { mut segments, log_end, tail_epochs, suspects, mut report, resumes, .. } = walk;
+    let first = segments.first().map_or(log_end, |first| first.base_offset());
+    // The last deletion may be only in the page cache, so a power loss could restore its records.
+    let is_interrupted_deletion = log_start.max(first) > answered_start;
     let is_made = segments.is_empty() || resumes;
     if is_made {
         let first = Segment::create(partition_dir, log_end, map_bytes)?;
@@ -265,10 +274,19 @@ fn recover(
     let begins_above =
         segments.last().is_some_and(|it| it.base_offset() >= checkpointed.recovery_point);
     let names_synced = checkpointed.clean || syncs_folder || !begins_above;
+    report.missing_start = start.gap(log_start, first);
+    let log_start = if let Some(gap) = report.missing_start {
+        segments.insert(0, missing_segment(partition_dir, gap, map_bytes)?);
+        log_start
+    } else {
+        log_start.max(first).min(log_end)
+    };
     note_last_appends(&segments, checkpointed, now);
+    age_gaps(&segments);
     let segments = Segments::new(segments);
-    let epochs = stored.continued_by(&tail_epochs, log_end);
-    Ok(Recovered { segments, log_end, epochs, suspects, names_synced, report })
+    let mut epochs = stored.continued_by(&tail_epochs, log_end);
+    epochs.trim_below(log_start);
+    Ok(Recovered { segments, log_start, log_end, epochs, suspects, names_synced, report })
 }
 
 fn note_last_appends(
@@ -286,11 +304,6 @@ fn note_last_appends(
         let last_append = known.filter(|_| !grew_since).map_or(now, |known| known.last_append);
         segment.record_times(segment.newest(), last_append);
     }
-}
-
-fn log_start(segments: &Segments, checkpointed: &CheckpointedState, log_end: Offset) -> Offset {
-    let first = segments.as_slice().first().map_or(log_end, |first| first.base_offset());
-    checkpointed.log_start.max(first).min(log_end)
 }
 
 fn share(
@@ -315,8 +328,10 @@ fn share(
         recent: RecentBatches::default(),
         epochs: ArcSwap::from_pointee(epochs),
         epochs_dirty: AtomicBool::new(false),
+        saving_epochs: Mutex::new(()),
         was_complete: AtomicBool::new(true),
         was_truncated: AtomicBool::new(false),
+        has_unexplained_gap: AtomicBool::new(false),
         syncing: Mutex::new(()),
         last_append: AtomicI64::new(last_append.get()),
         pass_end: AtomicI64::new(0),

@@ -26,6 +26,7 @@ impl Log {
         // Without a snapshot, all batches restore all producers.
         let is_whole = from.is_none()
             && first == Some(Offset::ZERO)
+            && self.reader().unexplained_gap().is_none()
             && self.shared.compaction_progress() == CompactionProgress::NOTHING;
         let known = producers.discarded_end().max(self.producers.discarded_end());
         let lost = || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };

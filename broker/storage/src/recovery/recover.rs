@@ -38,6 +38,8 @@ pub struct RecoveryReport {
     pub is_complete: bool,
     /// Ranges that are damaged although they had been synced. Their bytes were kept.
     pub bad_ranges: Vec<BadRange>,
+    /// The first of these ranges, if the oldest data files are missing.
+    pub missing_start: Option<BadRange>,
     /// Replacements of compacted segments that a crash had interrupted and that were completed.
     pub finished_exchanges: u64,
     /// Segments whose indexes were missing or wrong and were rebuilt.
@@ -322,6 +324,8 @@ impl<'a> Recovery<'a> {
         }
         let range = BadRange { from, next_good };
         segment.record_reported_damage([range]);
+        // A file without bytes would count as a segment without abort markers.
+        segment.aborted().set(None);
         self.report.bad_ranges.push(range);
     }
 }

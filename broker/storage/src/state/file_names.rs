@@ -137,6 +137,29 @@ impl fmt::Display for FileName {
     }
 }
 
+/// The name of the empty file that records a log start: `log-start-<20 digits>.tmp`.
+///
+/// Releases up to 0.3.0 move the log start without this file, but remove every `.tmp` file when they
+/// open the log. So no outdated mark is left after a downgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StartMark(pub Offset);
+
+impl StartMark {
+    const PREFIX: &str = "log-start-";
+
+    pub fn path(self, folder: &Path) -> PathBuf {
+        folder.join(format!("{}{:020}{ASIDE_SUFFIX}", Self::PREFIX, self.0.get()))
+    }
+
+    /// `None` if the file has a name of another form.
+    pub fn of_file(path: &Path) -> Option<Self> {
+        let name = path.file_name()?.to_str()?;
+        let digits = name.strip_prefix(Self::PREFIX)?.strip_suffix(ASIDE_SUFFIX)?;
+        let log = FileName::parse(&format!("{digits}{}", FileKind::Log.suffix()))?;
+        Some(Self(log.offset))
+    }
+}
+
 /// The state of a partition's folder, as its name shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FolderState {

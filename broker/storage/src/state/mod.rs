@@ -9,5 +9,5 @@ pub(crate) use compaction_progress::CompactionProgress;
 pub use epochs::{EpochEnd, EpochError, EpochStart, EpochTable};
 pub use file_names::{
     COMPACTION_FILE, EPOCH_FILE, FileKind, FileName, FolderName, FolderState, METADATA_FILE,
-    PartitionMetadata, PartitionMetadataError,
+    PartitionMetadata, PartitionMetadataError, StartMark,
 };

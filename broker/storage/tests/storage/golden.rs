@@ -1,7 +1,7 @@
 //! Proves that this release writes its files as `docs/disk-format.md` describes them, and reads the files of all
 //! earlier releases.
 //!
-//! `tests/golden/v1/` is a log directory as release 0.1.0 wrote it, and `v2/` has the files that differ since then. For the
+//! `tests/golden/v1/` is a log directory as release 0.1.0 wrote it, and `v2/` and `v3/` have the files that differ since. For the
 //! newest version, the same directory is written on a simulated disk with the same ids and times, and compared byte by byte.
 //! Every version is opened and its content is checked. `THALWEG_WRITE_GOLDEN=1` regenerates the newest version; only an ADR may
 //! require that.
@@ -28,7 +28,7 @@ use thalweg_storage::{
 const DIR: &str = "/data";
 
 /// The versions of the golden directory, oldest first.
-const VERSIONS: [&str; 2] = ["v1", "v2"];
+const VERSIONS: [&str; 3] = ["v1", "v2", "v3"];
 
 /// The files of a directory by their relative path.
 type Files = BTreeMap<String, Vec<u8>>;
@@ -285,14 +285,16 @@ fn golden_files_are_reproduced() {
     let mut written = Files::new();
     files_on(&disk, Path::new(DIR), &mut written);
     if env::var_os("THALWEG_WRITE_GOLDEN").is_some() {
-        let before = golden_directory("v1");
-        for (name, bytes) in written.iter().filter(|(name, bytes)| before[*name] != **bytes) {
-            let path = golden_folder("v2").join(name);
+        let before = golden_directory("v2");
+        for (name, bytes) in
+            written.iter().filter(|(name, bytes)| before.get(*name) != Some(*bytes))
+        {
+            let path = golden_folder("v3").join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, bytes).unwrap();
         }
     }
-    let golden = golden_directory("v2");
+    let golden = golden_directory("v3");
     let names = |files: &Files| files.keys().cloned().collect::<Vec<_>>();
     assert_eq!(names(&written), names(&golden));
     for (name, bytes) in &written {
@@ -347,7 +349,7 @@ fn logs_of_all_versions_are_readable() {
 /// never written.
 #[test]
 fn damaged_golden_files_cause_no_panic() {
-    let files = golden_directory("v2");
+    let files = golden_directory("v3");
     let mut random = fastrand::Rng::with_seed(7);
     let (mut refused, mut opened) = (0, 0);
     for (name, bytes) in files.iter().filter(|(_, bytes)| !bytes.is_empty()) {
@@ -358,7 +360,7 @@ fn damaged_golden_files_cause_no_panic() {
                 1 => damaged.extend((0..random.usize(1..99)).map(|_| random.u8(..))),
                 _ => damaged[random.usize(0..bytes.len())] ^= 1 << random.u8(0..8),
             }
-            let disk = load("v2");
+            let disk = load("v3");
             let path = Path::new(DIR).join(name);
             disk.remove(&path).unwrap();
             put(&disk, &path, &damaged);

@@ -38,7 +38,8 @@ fn empty_log_has_no_index_or_snapshot_files() {
     it.log.take().unwrap().close().unwrap();
     let listed = it.disk.list(&it.dir.folder(partition())).unwrap();
     let names: Vec<_> = listed.iter().filter_map(|path| path.file_name()?.to_str()).collect();
-    assert_eq!(names, ["00000000000000000000.log", "partition.metadata"]);
+    let mark = "log-start-00000000000000000000.tmp";
+    assert_eq!(names, ["00000000000000000000.log", mark, "partition.metadata"]);
 }
 
 /// After a kill, the folder of a log without unsynced records is not synced at the start. A power failure could then

@@ -33,13 +33,13 @@ fn repair_with(it: &mut Fixture, find: FindRecords<'_>) -> Result<u64, RepairErr
     repair(&reader, &with_log, reader.bad_ranges()[0].from, find, &|| true)
 }
 
-fn repair_from(it: &mut Fixture, other: &Fixture) -> Result<u64, RepairError> {
+pub(super) fn repair_from(it: &mut Fixture, other: &Fixture) -> Result<u64, RepairError> {
     repair_with(it, &mut |range| {
         (range.from.get()..range.next_good.get()).find_map(|from| other.read(from).ok())
     })
 }
 
-fn range(from: i64, next_good: i64) -> BadRange {
+pub(super) fn range(from: i64, next_good: i64) -> BadRange {
     BadRange { from: offset(from), next_good: offset(next_good) }
 }
 

@@ -98,6 +98,13 @@ impl World {
         if self.machine.traces {
             eprintln!("opened {}: {start} to {end}, {report:?}", part.id);
         }
+        // Even if all records were deleted, the log must not seem to end in an earlier epoch.
+        if let Some(last) = part.history.batches.iter().find(|batch| batch.end() == end.get())
+            && let Some(epoch) = log.latest_epoch()
+        {
+            let written = last.leader_epoch;
+            ensure!(epoch.get() >= written, "the last epoch is {epoch}, not {written}");
+        }
         part.history.recovered(start.get(), end.get())?;
         ensure!(log.reader().synced_end() == end, "the tail that was kept is not synced again");
         ensure!(

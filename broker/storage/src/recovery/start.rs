@@ -1,0 +1,111 @@
+//! Where a log begins when it is opened.
+//!
+//! ```text
+//!     |  missing  |50 51 52|53 54|
+//!      ^ log start ^ first file
+//! ```
+//!
+//! | the folder has | the log start | a gap before the first file |
+//! |---|---|---|
+//! | an interrupted truncation | the checkpoint's, or the first file | was dropped by the truncation |
+//! | a [mark](crate::StartMark) | the higher of the mark and the checkpoint's | is damage |
+//! | neither | the checkpoint's | is [unexplained](crate::LogReader::unexplained_gap) |
+//!
+//! A gap gets an empty segment with a damaged range. So readers, retention and the repair treat it
+//! like any other damage. Its file is temporary: each start finds the gap again.
+
+use std::io;
+use std::sync::Arc;
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::Offset;
+
+use crate::log::TRUNCATION_FILE;
+use crate::segment::{BadRange, PartitionDir, Segment};
+use crate::state::StartMark;
+
+/// The empty file of the segment that stands for missing files.
+const MISSING_FILE: &str = "missing.tmp";
+
+/// The evidence of the log start in a partition's folder.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StoredStart {
+    pub(super) mark: Option<StartMark>,
+    /// A truncation was interrupted, which may have begun the log anew at another offset.
+    pub(super) was_truncating: bool,
+}
+
+impl StoredStart {
+    /// Removes all marks but the highest. A folder that was copied over another has several.
+    pub(super) fn read(partition_dir: &PartitionDir) -> io::Result<Self> {
+        let PartitionDir { fs, path, .. } = partition_dir;
+        let listed = fs.list(path)?;
+        let mut marks: Vec<_> = listed.iter().filter_map(|it| StartMark::of_file(it)).collect();
+        marks.sort_unstable();
+        let mark = marks.pop();
+        marks.iter().try_for_each(|lower| fs.remove(&lower.path(path)))?;
+        let was_truncating = listed.contains(&path.join(TRUNCATION_FILE));
+        if was_truncating {
+            // Its names may be only in the page cache.
+            fs.sync_folder(path)?;
+        }
+        Ok(Self { mark, was_truncating })
+    }
+
+    /// Records `log_start`, without a sync, unless the folder has a mark.
+    pub(super) fn ensure_mark(
+        &mut self,
+        partition_dir: &PartitionDir,
+        log_start: Offset,
+    ) -> io::Result<()> {
+        if self.mark.is_none() {
+            let mark = StartMark(log_start);
+            partition_dir.fs.create(&mark.path(&partition_dir.path))?;
+            self.mark = Some(mark);
+        }
+        Ok(())
+    }
+
+    /// The records below this offset were deleted by a decision, and their epochs were saved.
+    pub(super) fn recorded(self) -> Offset {
+        self.mark.filter(|_| !self.was_truncating).map_or(Offset::ZERO, |mark| mark.0)
+    }
+
+    /// The offsets that are missing between `log_start` and the `first` file.
+    pub(super) fn gap(self, log_start: Offset, first: Offset) -> Option<BadRange> {
+        if planted(Defect::TakeGapForDeletion) {
+            return None;
+        }
+        let is_gap = log_start < first && !self.was_truncating;
+        is_gap.then_some(BadRange { from: log_start, next_good: first })
+    }
+}
+
+/// An empty segment whose offsets are all damaged.
+pub(super) fn missing_segment(
+    partition_dir: &Arc<PartitionDir>,
+    gap: BadRange,
+    map_bytes: u64,
+) -> io::Result<Arc<Segment>> {
+    let path = partition_dir.path.join(MISSING_FILE);
+    if !partition_dir.fs.exists(&path) {
+        partition_dir.fs.create(&path)?;
+    }
+    let segment = Segment::existing_at(partition_dir, gap.from, 0, map_bytes, path)?;
+    segment.record_reported_damage([gap]);
+    // The missing records may have had abort markers.
+    segment.aborted().set(None);
+    Ok(Arc::new(segment))
+}
+
+/// Gives each segment that ends in damage the age of the next segment. The missing records may be
+/// far younger than the others, and retention would delete them early on all replicas.
+pub(super) fn age_gaps(segments: &[Arc<Segment>]) {
+    for pair in segments.windows(2).rev() {
+        if let [segment, next] = pair
+            && segment.bad().containing(next.base_offset().plus(-1)).is_some()
+        {
+            segment.record_times(segment.newest(), next.last_append());
+        }
+    }
+}
