@@ -7,6 +7,7 @@ mod full_disk;
 mod gathering;
 mod hanging;
 mod mirror;
+mod missing;
 mod node;
 mod tiering;
 mod transactions;

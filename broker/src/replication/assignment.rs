@@ -464,8 +464,19 @@ impl Assignment {
                 "leader-epoch-checkpoint was damaged, and is rebuilt from the batches; check the disk",
             );
         }
+        if let Some(missing) = report.missing_start {
+            tracing::error!(
+                partition = wanted.name(),
+                from = %missing.from,
+                next_good = %missing.next_good,
+                "segment files are missing, and no deletion explains that; their records are copied from another replica. \
+                 If none has them, stop the broker and restore the files, or give the records up with \
+                 `thalweg topic delete-records --before {}`",
+                missing.next_good,
+            );
+        }
         if report.truncated_bytes > 0
-            || !report.bad_ranges.is_empty()
+            || report.bad_ranges.iter().any(|range| Some(*range) != report.missing_start)
             || report.may_have_lost_suffix
         {
             tracing::warn!(

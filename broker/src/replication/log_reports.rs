@@ -100,6 +100,6 @@ fn lacks_records(partition: &Partition) -> bool {
     let committed = dir.high_watermark(partition.at());
     is_cut
         || dir.has_lost_frame_of(partition.at())
-        || reader.bad_ranges().iter().any(|range| range.next_good >= reader.log_end())
+        || reader.damaged_tail().is_some_and(|tail| Some(tail) != reader.unexplained_gap())
         || committed.is_some_and(|committed| reader.log_end() < committed)
 }

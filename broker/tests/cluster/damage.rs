@@ -3,6 +3,8 @@
 //! Each test changes bytes in the segments of stopped brokers, where no start looks at them. It then reads with a consumer that
 //! fails on any damage, and waits until the files have the written bytes again.
 
+mod missing;
+
 use std::path::PathBuf;
 
 use thalweg_broker::base::ByteSize;
@@ -25,14 +27,14 @@ fn value(record: usize) -> String {
 
 /// Starts `brokers` brokers. The topic has a replica on each, and a batch for each record.
 async fn filled(brokers: u16) -> (Cluster, Client) {
-    filled_with(brokers, "delete").await
+    filled_with(brokers, ("cleanup.policy", "delete")).await
 }
 
-async fn filled_with(brokers: u16, cleanup_policy: &str) -> (Cluster, Client) {
+async fn filled_with(brokers: u16, (setting, chosen): (&str, &str)) -> (Cluster, Client) {
     let mut cluster = Cluster::start_with_sole_controller(0);
     (1..=brokers).for_each(|broker| start(&mut cluster, broker, Finder::Reader));
     let client = cluster.client();
-    let topic = NewTopic::new(TOPIC).partitions(1).config("cleanup.policy", cleanup_policy);
+    let topic = NewTopic::new(TOPIC).partitions(1).config(setting, chosen);
     within(client.admin().create_topic(topic)).await.unwrap();
     in_sync(&client, TOPIC, brokers).await;
     let producer = client.producer().compression(thalweg_client::Compression::None).build();
@@ -217,7 +219,7 @@ async fn damaged_offsets_of_groups_are_repaired() {
 /// The other replica has removed the damaged record, so its batches do not fit between the intact ones.
 #[tokio::test]
 async fn differently_compacted_replica_is_copied_again() {
-    let (mut cluster, client) = filled_with(2, "compact").await;
+    let (mut cluster, client) = filled_with(2, ("cleanup.policy", "compact")).await;
     assert!(cluster.stop_broker(2));
     flip(&cluster, 2, TOPIC, &[&value(5)]);
     in_sync(&client, TOPIC, 1).await;

@@ -32,6 +32,8 @@ pub(super) struct Partition {
     pub(super) recovery_point: Option<Offset>,
     /// Records below this offset were deleted. Their bytes remain until their whole segment is deleted.
     pub(super) log_start: Offset,
+    /// Whether the folder records each deletion, so that a gap before its first segment is damage.
+    pub(super) has_start_mark: bool,
     /// First offsets of leader epochs, if the file can be read.
     pub(super) epochs: Option<EpochTable>,
 }
@@ -139,6 +141,14 @@ impl Partition {
             transactions: Transactions::default(),
         };
         let segments: Vec<(Offset, &PathBuf)> = self.segments().collect();
+        if let Some((first, path)) = segments.first().filter(|(first, _)| *first > self.log_start)
+            && self.has_start_mark
+        {
+            let what =
+                format!("the segments before it are missing: the log starts at {}", self.log_start);
+            let gap = Finding::of_file(path, what).with_offsets(self.log_start.get(), first.get());
+            check.findings.damages.push(gap);
+        }
         for (place, (base, path)) in segments.iter().enumerate() {
             let end = segments.get(place + 1).map(|(base, _)| *base);
             check.segment(*base, end, path)?;

@@ -12,7 +12,7 @@ use thalweg_protocol::Offset;
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_storage::{
     AbortedFile, EpochTable, FileKind, FolderName, Identity, JOURNAL_CHECKPOINT_FILE,
-    JOURNAL_FOLDER, JournalReport, LogDir, PartitionMetadata, inspect_journal,
+    JOURNAL_FOLDER, JournalReport, LogDir, PartitionMetadata, StartMark, inspect_journal,
 };
 
 use super::checkpoints::{self, Kind};
@@ -91,6 +91,7 @@ fn check_folder(
     }
     let epochs = epochs(files);
     let topic = metadata_of(files).map(|it| it.name).filter(|name| !name.is_empty());
+    let mark = files.iter().filter_map(|path| StartMark::of_file(path)).max().map(|mark| mark.0);
     let partition = Partition {
         name: topic.zip(native.map(|name| name.partition.partition.get())),
         files: named,
@@ -101,7 +102,9 @@ fn check_folder(
                 || epochs.as_ref().and_then(|table| Some(table.entries().first()?.start)),
                 |name| log_start(folder, name),
             )
+            .max(mark)
             .unwrap_or(Offset::ZERO),
+        has_start_mark: mark.is_some(),
         epochs,
     };
     let failed = |error| Failure::failed(format!("cannot read {}: {error}", folder.display()));

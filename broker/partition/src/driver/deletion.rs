@@ -114,6 +114,27 @@ impl Partition {
         self.reader.skipped_damage().iter().any(|range| range.from < end)
     }
 
+    /// Decides that the records of the [unexplained gap](thalweg_storage::LogReader::unexplained_gap) below `start` were
+    /// deleted, because no other in-sync replica has them. Does nothing until they are known to be committed. Only for a
+    /// leader; blocks on the disk.
+    pub fn explain_gap(&self, start: Offset) -> Result<(), PartitionError> {
+        let mut guard = self.lock_log()?;
+        let epoch = self.check_leads(LeaderEpoch::UNCHECKED)?;
+        let Some(gap) = self.reader.unexplained_gap() else { return Ok(()) };
+        assert!(start <= gap.next_good, "only missing records are given up");
+        if start > self.high_watermark() {
+            return Ok(());
+        }
+        tracing::warn!(
+            partition = %self, from = %gap.from, %start,
+            "the first records are missing, and no other in-sync replica has them; they count as deleted, because earlier releases did not record each deletion"
+        );
+        let removed = self.open(&mut guard)?.delete_below(start);
+        drop(guard);
+        self.count_removed(&removed.map_err(|error| self.log_failed(error))?);
+        self.store_log_start(epoch).map(drop)
+    }
+
     /// Applies retention without regard to segments, for a full disk. A follower does so itself:
     /// its leader may have space, and then keeps whole segments. It needs current settings for
     /// that, because once it is elected, all replicas delete up to its log start.

@@ -15,6 +15,7 @@ use super::partition::Partition;
 use super::truncation::{Divergence, truncate_diverged};
 use crate::error::PartitionError;
 use crate::state::following::{FollowerState, LeaderOffsets};
+use crate::state::high_watermark::Durability;
 use crate::state::history::{ReplicaPosition, ReplicaRecords};
 use crate::state::replica::Input;
 
@@ -74,6 +75,7 @@ impl Partition {
         let mut guard = self.lock_log()?;
         self.check_follows(epoch)?;
         let log = self.open(&mut guard)?;
+        self.lacks_tail.store(false, Ordering::Release);
         let log_end = log.log_end();
         let appended = append(log);
         let has_grown = log.log_end() > log_end;
@@ -117,6 +119,9 @@ impl Partition {
     /// - The replica was still copying a compacted log. Another leader may have removed tombstones of records that this
     ///   replica still has.
     /// - The replica has deleted all records that it shares with the leader, so it may no longer know their producers.
+    ///
+    /// A `synced` log that has deleted all its records had only committed records. Unless an election has given those up, only
+    /// its last epoch is wrong, as releases up to 0.3.0 left it after a crash. A truncation to the log end removes that epoch.
     pub(crate) fn truncation(&self, leaders: EpochEnd) -> Result<Offset, PartitionError> {
         if self.reader.removed_tombstones_end() > self.reader.log_end() {
             return Ok(self.reader.local_start());
@@ -124,10 +129,18 @@ impl Partition {
         let own = self.reader.epoch_end(leaders.epoch);
         let replica = self.replica.lock().map_err(|_| self.poisoned())?;
         let follower = replica.follower();
-        if self.is_compacted() && follower.is_some_and(FollowerState::may_follow_loss) {
+        let may_follow_loss = follower.is_some_and(FollowerState::may_follow_loss);
+        if self.is_compacted() && may_follow_loss {
             return Ok(self.reader.local_start());
         }
-        let to = follower.map_or(leaders.end, |follower| follower.truncation(leaders, own));
+        let has_only_epoch = own.is_some() && self.reader.local_start() == self.reader.log_end();
+        if has_only_epoch && self.durability() == Durability::Synced && !may_follow_loss {
+            return Ok(self.reader.log_end());
+        }
+        let mut to = follower.map_or(leaders.end, |follower| follower.truncation(leaders, own));
+        if let Some(tail) = self.reader.damaged_tail().filter(|tail| tail.contains(to)) {
+            to = tail.from;
+        }
         Ok(if to < self.reader.local_start() { Offset::ZERO } else { to })
     }
 

@@ -100,6 +100,9 @@ pub struct Partition {
     pub(crate) has_followers: AtomicBool,
     /// Whether this replica is outside the ISR. It joins with a synced log, even in a `replicated` topic.
     pub(crate) is_joining: AtomicBool,
+    /// Whether the end of the log was missing when it was opened, until a leader has accepted its history. The folder may be
+    /// an older copy, which the stored high watermark does not describe.
+    pub(crate) lacks_tail: AtomicBool,
     /// Whether this follower had all committed records after its last fetch.
     pub(crate) has_caught_up: AtomicBool,
     /// The last epoch in which this leader has sent a consumer to a follower, or this follower has served a consumer.
@@ -129,6 +132,7 @@ impl Partition {
     pub fn new(parts: Parts) -> Self {
         let reader = parts.log.reader();
         let high_watermark = parts.high_watermark.min(reader.log_end()).max(reader.local_start());
+        let lacks_tail = reader.log_end() < parts.high_watermark || reader.damaged_tail().is_some();
         let mirror = PublishedMirrorState::new(parts.settings.mirror.state);
         Self {
             at: parts.at,
@@ -149,6 +153,7 @@ impl Partition {
             mirror,
             has_followers: AtomicBool::new(false),
             is_joining: AtomicBool::new(false),
+            lacks_tail: AtomicBool::new(lacks_tail),
             has_caught_up: AtomicBool::new(false),
             follower_read_epoch: AtomicI32::new(i32::MIN),
             isr_requests: parts.isr_requests,

@@ -43,6 +43,7 @@ impl Partition {
         {
             self.align_with(&head, leadership.unclean_epoch, self.open(&mut log)?)?;
         }
+        self.lacks_tail.store(false, Ordering::Release);
         let state = self.log_state();
         let high_watermark = self.high_watermark();
         let input = Input::Lead { leadership, log: state, high_watermark, now };
@@ -59,6 +60,9 @@ impl Partition {
         }
         if !self.has_followers.load(Ordering::Acquire) {
             self.decide_epochs()?;
+            if let Some(gap) = self.reader.unexplained_gap() {
+                self.explain_gap(gap.next_good)?;
+            }
         }
         if !was_leading && self.leads_in(leadership.epoch) {
             self.seal_if_needed();

@@ -7,6 +7,7 @@
 //! others.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use thalweg_base::parallel_for_each;
@@ -74,7 +75,11 @@ impl<'a> Step<'a> {
         let mut log = partition.lock_log()?;
         partition.check_follows(*epoch)?;
         let to = partition.truncation(*leaders)?;
-        partition.step(&Input::Truncating { to }, |_| {})?;
+        // Without its tail, this log is no witness that the leader lacks committed records.
+        let lacks_tail = partition.lacks_tail.load(Ordering::Acquire);
+        let input =
+            if lacks_tail { Input::StartingOver { at: to } } else { Input::Truncating { to } };
+        partition.step(&input, |_| {})?;
         // The replica has halted if committed records would be lost.
         partition.check_follows(*epoch)?;
         partition.open(&mut log)?;

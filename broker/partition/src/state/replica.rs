@@ -85,9 +85,9 @@ pub enum Input<'a> {
         /// The new log end.
         to: Offset,
     },
-    /// This follower is about to drop its whole log and continue at this offset.
+    /// This follower is about to drop records, even committed ones, and to copy from this offset on.
     StartingOver {
-        /// The new log start.
+        /// The new log end.
         at: Offset,
     },
     /// This follower's log was truncated.

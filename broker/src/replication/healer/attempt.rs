@@ -12,7 +12,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{BrokerId, Offset};
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::{BadRange, RepairError};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -68,6 +69,18 @@ impl Repairer {
         let successors = self.successors(partition);
         brokers.sort_by_key(|broker| !successors.contains(broker));
         Some(Sources { at, epoch: entry.leader_epoch, brokers, absent: absent.first().copied() })
+    }
+
+    /// The other in-sync replicas. Without any, all other replicas, so that no start rests on this replica alone.
+    fn in_sync_sources(&self, partition: &Partition) -> Option<Sources> {
+        let mut sources = self.sources(partition)?;
+        let image = self.metadata.image();
+        let isr = &image.partition(partition.at())?.isr;
+        if sources.brokers.iter().any(|broker| isr.contains(broker)) {
+            sources.brokers.retain(|broker| isr.contains(broker));
+            sources.absent = None;
+        }
+        Some(sources)
     }
 
     /// The healthy in-sync replicas on other brokers if this broker leads, otherwise none.
@@ -135,6 +148,11 @@ impl Attempt {
 
     /// Returns the first range whose repair has failed, and the reason.
     async fn repair_ranges(&mut self) -> Option<(BadRange, String)> {
+        if let Some(gap) = self.partition.reader().unexplained_gap()
+            && let Err(reason) = self.explain(gap).await
+        {
+            return Some((gap, reason));
+        }
         let (mut ranges, mut first_failure) = (self.partition.damage().into_iter(), None);
         while let Some(range) = ranges.next() {
             let Some(search) = self.repairer.search(&self.partition, range).await else { break };
@@ -170,9 +188,7 @@ impl Attempt {
                     continue;
                 }
                 Search::Lost => "no other replica has them".to_owned(),
-                Search::Unknown { broker, reason } => {
-                    format!("waiting for broker {broker}, which may have them: {reason}")
-                }
+                Search::Unknown { broker, reason } => waiting_for(broker, &reason),
             };
             if !is_committed {
                 self.hand_over_uncommitted(range).await;
@@ -183,6 +199,32 @@ impl Attempt {
             first_failure.get_or_insert((range, failure));
         }
         first_failure
+    }
+
+    /// Has a leader begin its log at the lowest start of the in-sync replicas. The rest of `gap` is ordinary damage. A
+    /// follower takes the start from its leader. An error says why the decision has to wait.
+    async fn explain(&self, gap: BadRange) -> Result<(), String> {
+        let repairer = &self.repairer;
+        let leads = self.partition.leads_in(LeaderEpoch::FIRST);
+        let sources = repairer.in_sync_sources(&self.partition).filter(|_| leads);
+        let Some(sources) = sources else { return Ok(()) };
+        let search = sources.first_in(gap, &repairer.options);
+        let start = match repairer.stop.run_until_cancelled(search).await {
+            Some(Search::Found { records, .. }) => {
+                BatchHeader::decode(&records).map_err(|error| error.to_string())?.base_offset
+            }
+            Some(Search::Lost) => gap.next_good,
+            Some(Search::Unknown { broker, reason }) => return Err(waiting_for(broker, &reason)),
+            None => return Err("the broker stops".to_owned()),
+        };
+        if start <= gap.from {
+            return Ok(());
+        }
+        let partition = Arc::clone(&self.partition);
+        let explained = run_blocking(move || partition.explain_gap(start.min(gap.next_good))).await;
+        explained.map_err(|error| error.to_string())?;
+        let is_open = self.partition.reader().unexplained_gap().is_some();
+        if is_open { Err("waiting for the high watermark to pass them".to_owned()) } else { Ok(()) }
     }
 
     /// Returns whether this replica leads and has decided a disputed epoch.
@@ -255,4 +297,8 @@ impl Attempt {
         }
         Ok(())
     }
+}
+
+fn waiting_for(broker: BrokerId, reason: &str) -> String {
+    format!("waiting for broker {broker}, which may have them: {reason}")
 }
