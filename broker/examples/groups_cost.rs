@@ -118,6 +118,7 @@ impl Bench {
             has_current_lease: true,
             is_upgraded: true,
             has_queues: true,
+            may_expire: true,
             save_bytes_elsewhere: 0,
         };
         let round = self.state.round(requests, &context);

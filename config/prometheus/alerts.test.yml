@@ -1246,6 +1246,33 @@ tests:
               summary: 'The clock of broker one differs from that of the controller.'
               description: 'Timestamps and retention depend on the clocks. Synchronise them with NTP.'
 
+  - name: ThalwegExpiryPaused is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_expiry_paused{job="thalweg",instance="one"}'
+        values: '0x87 1x3 0x30'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegExpiryPaused
+        exp_alerts: []
+
+  - name: ThalwegExpiryPaused rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_expiry_paused{job="thalweg",instance="one"}'
+        values: '1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegExpiryPaused
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Nothing expires by age on broker one, because its clock may be wrong.'
+              description: 'Its disks may fill. Correct the clock; if it is right, run `thalweg cluster resume-expiry BROKER`.'
+
   - name: ThalwegBalancerBlocked is silent
     interval: 1m
     input_series:

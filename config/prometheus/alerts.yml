@@ -214,6 +214,15 @@ groups:
           summary: 'The clock of broker {{ $labels.instance }} differs from that of the controller.'
           description: 'Timestamps and retention depend on the clocks. Synchronise them with NTP.'
 
+      - alert: ThalwegExpiryPaused
+        expr: 'thalweg_expiry_paused > 0'
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Nothing expires by age on broker {{ $labels.instance }}, because its clock may be wrong.'
+          description: 'Its disks may fill. Correct the clock; if it is right, run `thalweg cluster resume-expiry BROKER`.'
+
       - alert: ThalwegBalancerBlocked
         expr: 'max by (job) (thalweg_balancer_obstacles) > 0'
         for: 15m

@@ -1,7 +1,7 @@
 //! The broker's two clocks: a monotonic one for deadlines, and a wall clock for timestamps.
 //!
 //! Owns all access to the system time in this package; other modules get the time as an argument. The wall clock never
-//! decides the order of records, epochs or leaders.
+//! decides the order of records, epochs or leaders. A broker wraps its clocks in a [`GuardedClock`](crate::GuardedClock).
 
 use std::fmt::{self, Debug};
 use std::sync::Mutex;
@@ -35,6 +35,11 @@ impl Monotonic {
         self.0
     }
 
+    /// The whole milliseconds since the clock's start.
+    pub(crate) fn as_ms(self) -> i64 {
+        i64::try_from(self.0.as_millis()).unwrap_or(i64::MAX)
+    }
+
     /// The time `duration` later. Saturates at the maximum.
     #[must_use]
     pub const fn plus(self, duration: Duration) -> Self {
@@ -60,6 +65,18 @@ pub trait Clock: Debug + Send + Sync + 'static {
 
     /// The wall-clock time, for people and producers.
     fn wall(&self) -> TimestampMs;
+
+    /// The time to store with an append or a commit, from which its age will count. A broker's clock corrects it while the
+    /// wall clock may be wrong.
+    fn stamp(&self) -> TimestampMs {
+        self.wall()
+    }
+
+    /// The only time against which anything may expire by age; `None` while the wall clock may be wrong. Ask just before
+    /// each decision.
+    fn expiry_time(&self) -> Option<TimestampMs> {
+        Some(self.wall())
+    }
 }
 
 /// The system's clocks.

@@ -8,9 +8,11 @@
 
 mod blocking;
 mod clock;
+mod clock_trust;
 pub mod config;
 mod future_set;
 mod group_position;
+mod guarded_clock;
 mod load;
 pub mod metrics;
 mod operations;
@@ -27,8 +29,10 @@ mod units;
 
 pub use blocking::run_blocking;
 pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
+pub use clock_trust::{CLOCK_DIFFERENCE_MAX, ExpiryPause, PeerTime, PeerTimes, StoredClock};
 pub use future_set::FutureSet;
 pub use group_position::GroupPosition;
+pub use guarded_clock::GuardedClock;
 pub use load::LoadMeter;
 pub use operations::{Operation, Operations};
 pub use parallel::parallel_for_each;

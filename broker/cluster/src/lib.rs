@@ -81,8 +81,8 @@ pub use membership::{
     ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions, DirectoryTrouble,
     Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, OtherController, Presence,
     Reports, balance_cluster, choose_voters, copy_metadata, find_other_controller,
-    find_unreachable, hand_over_control, join_cluster, register_voter, take_part_in_elections,
-    watch_brokers,
+    find_unreachable, hand_over_control, join_cluster, read_clocks, register_voter,
+    take_part_in_elections, watch_brokers,
 };
 pub use metadata::catalog::{Catalog, CatalogError};
 pub use metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};

@@ -80,6 +80,8 @@ pub enum ClusterCall {
     DescribeBalance,
     /// Asks any broker to measure the packet loss to all others. Sent from metadata version 5 on.
     MeasureLoss,
+    /// Asks any broker for its wall clock. Sent only to brokers that support metadata version 6.
+    ReadClock,
 }
 
 fields! {
@@ -174,7 +176,7 @@ pub enum ClusterReply {
     ConfirmOlderCopy(BrokerEpoch),
     /// The registered and announced addresses of all brokers, including the one that replies.
     Addresses(Vec<(BrokerId, Vec<Endpoint>)>),
-    /// The usage was noted at this time of the controller's wall clock.
+    /// The wall clock of the broker that replies. Also confirms a report of the usage.
     Time(TimestampMs),
     /// The state of the balancer.
     Balance {

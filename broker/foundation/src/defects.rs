@@ -194,6 +194,10 @@ defects! {
     IgnoreTopicGrowth = "ignore-topic-growth",
     /// Expire the offsets of a group with members.
     ExpireLiveGroup = "expire-live-group",
+    /// Expire by a clock that has jumped, or that differs from those of the other brokers.
+    ExpireByOwnClock = "expire-by-own-clock",
+    /// Store the times of appends and commits by a clock that is behind.
+    StampByOwnClock = "stamp-by-own-clock",
     /// Accept requests of classic members in any generation.
     IgnoreGeneration = "ignore-generation",
     /// Return a classic member's assignment of an earlier generation.

@@ -131,11 +131,14 @@ pub trait Topics: Sync {
 
 /// The context of a request: the time, the topics, and the sizes of other shards.
 #[derive(Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about the broker")]
 pub struct GroupContext<'a> {
     /// The time for sessions.
     pub now: Monotonic,
     /// The time for commits and the age of offsets.
     pub wall: TimestampMs,
+    /// Whether anything may expire by `wall`: false while the broker's clock may be wrong.
+    pub may_expire: bool,
     pub topics: &'a dyn Topics,
     /// The number of groups in other shards of this broker.
     pub groups_elsewhere: usize,

@@ -90,7 +90,9 @@ impl Groups {
 
     /// Deletes expired offsets. Checks all groups, so call it rarely.
     pub(crate) fn clean(&mut self, context: &GroupContext<'_>) -> Round {
-        self.expire_offsets(context.wall);
+        if context.may_expire {
+            self.expire_offsets(context.wall);
+        }
         self.expire_topics(context);
         self.follow_all_topic_names(context);
         self.check_totals();

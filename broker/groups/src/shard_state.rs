@@ -147,7 +147,7 @@ impl ShardState {
 
     /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call it rarely.
     pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
-        if context.is_upgraded {
+        if context.is_upgraded && context.may_expire {
             self.transactions.expire_ids(context);
             self.groups.expire_markers(context.wall);
         }

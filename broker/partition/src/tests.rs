@@ -1,5 +1,6 @@
 //! Tests two replicas of one partition step by step: the parts that locks and the log add to the pure replica.
 
+mod clocks;
 mod find;
 mod flips;
 mod follower_reads;
@@ -15,6 +16,7 @@ mod transactions;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use thalweg_base::ManualClock;
 use thalweg_foundation::defects::{Defect, plant};
 use thalweg_harness::assert_caught;
 use thalweg_protocol::{
@@ -401,9 +403,9 @@ fn followers_hear_of_what_retention_has_deleted() {
     leader.partition.alter(settings).unwrap();
     let (at, changes) = (leader.partition.at(), Arc::new(Changes::default()));
     let _watch = Watch::new(&leader.partition, Watched::Appends, &changes);
-    assert_eq!(leader.partition.clean(NOW.plus(1_000)).unwrap(), 0);
+    assert_eq!(leader.partition.clean(&ManualClock::new(NOW.plus(1_000))).unwrap(), 0);
     assert_eq!(changes.take(), []);
-    assert_eq!(leader.partition.clean(NOW.plus(1_001)).unwrap(), 1);
+    assert_eq!(leader.partition.clean(&ManualClock::new(NOW.plus(1_001))).unwrap(), 1);
     assert_eq!(changes.take(), [at], "an idle follower would keep the records");
 }
 
@@ -496,7 +498,7 @@ fn former_leader_forgets_uncommitted_records_below_log_start() {
 fn producers_discarded_by_the_leader_continue_on_a_follower() {
     let (one, two) = pair(Durability::Replicated);
     one.append(0).unwrap();
-    one.partition.clean(NOW.plus(2 * 24 * 60 * 60 * 1000)).unwrap();
+    one.partition.clean(&ManualClock::new(NOW.plus(2 * 24 * 60 * 60 * 1000))).unwrap();
     two.fetch(&one);
     one.follow(&two, 2);
     two.lead(2, &[1, 2]);

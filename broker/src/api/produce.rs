@@ -216,12 +216,12 @@ impl Appending {
     /// Appends or queues batches up to the next slow one, which it returns, or to the last.
     fn go_on(&mut self, services: &Services, queue: Option<&AppendQueue>) -> Option<Slow> {
         while let Some(item) = self.left.next() {
-            let now = services.clock.wall();
             let checked: Result<_, Failure> = SCRATCH.with_borrow_mut(|scratch| {
                 let partition = services.table.get(item.partition)?;
                 super::refuse_internal(services, &partition, "written to")?;
                 refuse_doubted(&services.table, item.partition)?;
-                let check = partition.check_briefly(&item.records, now, scratch)?;
+                let check =
+                    partition.check_briefly(&item.records, services.clock.wall(), scratch)?;
                 Ok((partition, check))
             });
             let (partition, check) = match checked {
@@ -236,6 +236,7 @@ impl Appending {
                 return Some(Slow { partition, leader_epoch, check: SlowCheck::Validate(records) });
             };
             let batch = CheckedBatch::new(header, records);
+            let now = services.clock.stamp();
             if let Some(queue) = queue {
                 match self.admit(services, &partition, batch) {
                     Ok(batch) => {
@@ -273,7 +274,7 @@ impl Appending {
             let checked = check_slowly(&services, &partition, check);
             let refused = match tokio::time::timeout(self.timeout, checked).await {
                 Ok(Ok(batch)) => {
-                    let now = services.clock.wall();
+                    let now = services.clock.stamp();
                     next = self.append(&services, partition, leader_epoch, batch, now);
                     next = next.or_else(|| self.go_on(&services, None));
                     continue;

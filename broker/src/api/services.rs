@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use super::pacing::Pacer;
 use super::search_pool::SearchPool;
 use crate::auth::Auth;
-use crate::base::{Clock, ReadPool};
+use crate::base::{Clock, GuardedClock, ReadPool};
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, MetadataHandle};
 use crate::config::{AppliedDefaults, BrokerConfig, Defaults};
 use crate::coordinator::{Coordinator, Queues, SchemaRegistry};
@@ -47,6 +47,8 @@ pub(crate) struct Services {
     pub(crate) auth: Arc<Auth>,
     pub(crate) config: Arc<BrokerConfig>,
     pub(crate) clock: Arc<dyn Clock>,
+    /// The same clock, for an operator's confirmation.
+    pub(crate) guarded_clock: Arc<GuardedClock>,
     /// Cancelled when the broker stops. Long polls then end with the data that they have.
     pub(crate) stop: CancellationToken,
 }

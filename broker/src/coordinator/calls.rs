@@ -180,7 +180,7 @@ impl Calls {
             });
         }
         let options = self.router.options();
-        let now = options.clock.wall();
+        let now = options.clock.stamp();
         let appended = options.table.get(participant).and_then(|partition| {
             partition.append_marker(outcome.pair, outcome.number, outcome.marker, now)
         });

@@ -21,7 +21,7 @@ pub(super) fn append_letters(
         message: error.to_string(),
     };
     let partition = options.table.get(target).map_err(failed)?;
-    let (settings, now) = (partition.settings(), options.clock.wall());
+    let (settings, now) = (partition.settings(), options.clock.stamp());
     // Compaction would remove all letters of a key but the last.
     if settings.keys_required || partition.topic().as_str() == OFFSETS_TOPIC {
         let message = format!("{partition}: a compacted topic cannot take dead letters");

@@ -261,7 +261,7 @@ async fn load_with_retries(
         let partition = options.table.wait_until_led(at, epoch, &unusable).await;
         let permit = Arc::clone(&options.loads).acquire_owned().await;
         let (reading, empty) = (Arc::clone(&partition), options.empty_state());
-        let (skip_damage, wall) = (options.skip_damage, options.clock.wall());
+        let (skip_damage, wall) = (options.skip_damage, options.clock.stamp());
         let load = move || -> Result<Loaded, LoadError> {
             let _permit = permit;
             let loaded = load::load(&reading, empty, skip_damage)?;

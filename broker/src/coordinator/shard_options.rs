@@ -58,9 +58,11 @@ impl ShardOptions {
         shares: &'a ShardShares,
     ) -> GroupContext<'a> {
         let elsewhere = counts.elsewhere();
+        let expiry_time = self.clock.expiry_time();
         GroupContext {
             now: self.clock.now(),
-            wall: self.clock.wall(),
+            wall: expiry_time.unwrap_or_else(|| self.clock.stamp()),
+            may_expire: expiry_time.is_some(),
             topics,
             groups_elsewhere: elsewhere.groups,
             members_elsewhere: elsewhere.members,

@@ -135,11 +135,11 @@ impl Writer {
     fn append(&self, records: &[Record], end: &mut Offset) -> Result<Option<Commit>, ()> {
         let (mut commit, mut appended) = (None, 0);
         let bytes_max = self.partition.settings().batch_bytes_max;
-        for bytes in batches(records, self.clock.wall(), bytes_max) {
+        for bytes in batches(records, self.clock.stamp(), bytes_max) {
             let header = BatchHeader::decode(&bytes).expect("the batch was just built");
             let batch = CheckedBatch::new(header, bytes);
             let accepted =
-                self.partition.append(&batch, self.leader_epoch, true, self.clock.wall());
+                self.partition.append(&batch, self.leader_epoch, true, self.clock.stamp());
             let accepted = accepted.map_err(|error| self.fail(&error))?;
             let base_offset = accepted.base_offset.expect("a batch without a producer is new");
             check_order(base_offset, *end).map_err(|violation| self.fail(&violation))?;

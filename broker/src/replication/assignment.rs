@@ -272,7 +272,7 @@ impl Assignment {
         let settings = self.settings(&wanted.topic);
         restore_stray(directory.dir(), wanted.at);
         restore_metadata(directory.dir(), wanted);
-        let now = self.options.clock.wall();
+        let now = self.options.clock.stamp();
         let opened = Log::open(directory.dir(), wanted.at, settings.log.clone(), now);
         let (log, report) = opened.map_err(|error| error.to_string())?;
         self.recovered(wanted, directory, &report);

@@ -152,7 +152,7 @@ impl Fetcher {
     }
 
     fn append(&mut self, appends: Vec<(Arc<Partition>, FollowerStep)>) {
-        let now = self.options.clock.wall();
+        let now = self.options.clock.stamp();
         for (partition, step) in appends {
             if let FollowerStep::Append(_, fetched) = &step {
                 self.options.metrics.copied_bytes.increment(fetched.records.len() as u64);
@@ -164,7 +164,7 @@ impl Fetcher {
 
     /// Executes a step that may wait for the disk.
     async fn execute(&mut self, partition: &Arc<Partition>, step: FollowerStep) {
-        let now = self.options.clock.wall();
+        let now = self.options.clock.stamp();
         let halts = matches!(step, FollowerStep::Halt(_));
         if let FollowerStep::StartOver(_, at, _) = &step {
             let reason = if partition.is_damaged() {
@@ -199,7 +199,7 @@ impl Fetcher {
         if diverged.is_empty() {
             return;
         }
-        let now = self.options.clock.wall();
+        let now = self.options.clock.stamp();
         let (diverged, done) = run_blocking(move || {
             let done = truncate_diverged(&diverged, now);
             (diverged, done)

@@ -69,7 +69,7 @@ impl Repairs {
 
 async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
     let Repair { partition, epoch, range } = repair;
-    let now = options.clock.wall();
+    let now = options.clock.stamp();
     let from = partition.reader().log_end();
     let brokers = range.followers.iter().copied().filter(|it| *it != options.me.broker).collect();
     let sources = Sources { at: partition.at(), epoch, brokers, absent: None };

@@ -8,6 +8,7 @@ mod admin_http;
 mod broker_identity;
 mod capacity;
 mod client_gate;
+mod clock_watch;
 mod closed;
 mod connection;
 mod handshake;

@@ -38,6 +38,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
+use super::clock_watch::ClockWatch;
 use crate::auth::Audit;
 use crate::base::{Readiness, Tasks};
 use crate::cluster::{ClusterChecker, Image};
@@ -67,6 +68,7 @@ pub struct Broker {
     /// `None` once the broker has stopped.
     pub(super) membership: Option<Membership>,
     pub(super) checker: Arc<ClusterChecker>,
+    pub(super) clock_watch: Arc<ClockWatch>,
     pub(super) http_address: Option<SocketAddr>,
     pub(super) registry_address: Option<SocketAddr>,
     pub(super) readiness: Readiness,
@@ -149,6 +151,7 @@ impl Broker {
         stored: Arc<Image>,
         workers: DirectoryWorkers,
     ) -> Result<Self, StartError> {
+        let clock_watch = parts.watch_clock();
         let vitals = parts.vitals();
         let lease = parts.join_cluster(Arc::clone(&vitals));
         show_controller(&lease, &parts.listening.metrics);
@@ -162,7 +165,7 @@ impl Broker {
         let coordinator = parts.coordinate(&lease);
         let followers = parts.serve_followers(coordinator.clone());
         parts.settle_restart(stored);
-        parts.watch_health(vitals, &lease, &followers);
+        parts.watch_health(vitals, &lease, &followers, &clock_watch);
         let maintenance = parts.maintain()?;
         let scrub = parts.scrub()?;
         let key_indexer = parts.index_keys()?;
@@ -191,6 +194,7 @@ impl Broker {
             table,
             membership: Some(membership),
             checker,
+            clock_watch,
             readiness: listening.readiness,
             audit: listening.auth.audit.clone(),
             stop: listening.stop,

@@ -43,6 +43,7 @@ impl Broker {
         self.stop.cancel();
         self.drain();
         self.join_threads();
+        self.clock_watch.save();
         let closed = self.close_logs();
         self.audit.flush();
         self.stop_http.cancel();

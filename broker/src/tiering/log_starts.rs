@@ -80,28 +80,42 @@ struct Known {
     list: List,
 }
 
+/// The records below `end` were in the store at `time`. An object cannot be changed, so this lowers the time of its last
+/// append, which a clock may have stamped while it was ahead.
+#[derive(Clone, Copy, Debug)]
+struct Uploaded {
+    end: Offset,
+    time: TimestampMs,
+}
+
 #[derive(Debug, Default)]
-pub struct LogStarts(BTreeMap<TopicPartition, Known>);
+pub struct LogStarts {
+    known: BTreeMap<TopicPartition, Known>,
+    uploaded: BTreeMap<TopicPartition, Uploaded>,
+}
 
 impl LogStarts {
     /// Forgets the partitions that this broker no longer leads, and the lists whose log start has risen.
     pub fn observe(&mut self, all: &[Led]) {
-        let mut former = std::mem::take(&mut self.0);
+        let mut former = std::mem::take(&mut self.known);
+        let mut uploaded = std::mem::take(&mut self.uploaded);
         for led in all {
             let at = led.partition.at();
             let known = former.remove(&at).filter(|known| known.holds(led.epoch, led.head));
-            self.0.extend(known.map(|known| (at, known)));
+            self.known.extend(known.map(|known| (at, known)));
+            self.uploaded.extend(uploaded.remove_entry(&at));
         }
     }
 
     /// Whether the partition needs a round before the interval of retention is over.
     pub fn is_urgent(&self, led: &Led) -> bool {
-        let known = self.0.get(&led.partition.at());
+        let known = self.known.get(&led.partition.at());
         let is_new = known.is_none_or(|it| matches!(it.list, List::Read { is_new: true, .. }));
         led.head.is_none_or(|head| head.last.is_some() && is_new)
     }
 
-    pub fn round(&mut self, all: &[RetentionFacts], now: TimestampMs) -> RetentionRound {
+    /// Without a time, only sizes count.
+    pub fn round(&mut self, all: &[RetentionFacts], now: Option<TimestampMs>) -> RetentionRound {
         let mut round = RetentionRound::default();
         for facts in all {
             let RetentionFacts { partition, epoch, .. } = *facts;
@@ -110,21 +124,23 @@ impl LogStarts {
                 round.raises.push(raise(facts.local_start));
                 continue;
             };
+            let times = now.map(|now| (now, self.note_uploaded(partition, &head, now)));
             let bytes = self.remote_bytes(partition, epoch, &head).unwrap_or(0);
-            let known = self.0.get_mut(&partition).filter(|known| known.holds(epoch, facts.head));
+            let known =
+                self.known.get_mut(&partition).filter(|known| known.holds(epoch, facts.head));
             let log_start = match known.map(|known| &mut known.list) {
                 Some(List::Read { oldest, is_new, .. }) => {
-                    let log_start = retained_start(facts, &head, oldest, bytes, now);
+                    let log_start = retained_start(facts, &head, oldest, bytes, times);
                     (*oldest, *is_new) = (Vec::from_iter(oldest.first().copied()), false);
                     log_start
                 }
-                Some(List::Reading) => retained_start(facts, &head, &[], 0, now),
+                Some(List::Reading) => retained_start(facts, &head, &[], 0, times),
                 None | Some(List::Failed) => {
                     if let Some(chain) = Chain::of(partition, &head) {
-                        self.0.insert(partition, Known { epoch, head, list: List::Reading });
+                        self.known.insert(partition, Known { epoch, head, list: List::Reading });
                         round.reads.push(chain);
                     }
-                    retained_start(facts, &head, &[], 0, now)
+                    retained_start(facts, &head, &[], 0, times)
                 }
             };
             round.raises.extend((log_start > head.log_start).then(|| raise(log_start)));
@@ -132,12 +148,22 @@ impl LogStarts {
         round
     }
 
+    /// Keeps the earliest observation whose records are not all deleted.
+    fn note_uploaded(&mut self, at: TopicPartition, head: &Head, now: TimestampMs) -> Uploaded {
+        let current = Uploaded { end: head.remote_end, time: now };
+        let uploaded = self.uploaded.entry(at).or_insert(current);
+        if uploaded.end <= head.log_start || uploaded.end > current.end || uploaded.time > now {
+            *uploaded = current;
+        }
+        *uploaded
+    }
+
     /// Takes the oldest objects of a chain; `None` if they could not be read.
     pub fn list_read(&mut self, chain: &Chain, oldest: Option<Oldest>) {
         let is_asked = |known: &&mut Known| {
             (known.head.log_start, known.head.last) == (chain.log_start, Some(chain.last))
         };
-        let Some(known) = self.0.get_mut(&chain.partition).filter(is_asked) else { return };
+        let Some(known) = self.known.get_mut(&chain.partition).filter(is_asked) else { return };
         let uploaded_bytes = known.head.uploaded_bytes;
         known.list = oldest.map_or(List::Failed, |oldest| List::Read {
             expired_bytes: uploaded_bytes.saturating_sub(oldest.bytes()),
@@ -151,7 +177,7 @@ impl LogStarts {
         if head.last.is_none() {
             return Some(0);
         }
-        let known = self.0.get(&at).filter(|known| known.holds(epoch, Some(*head)))?;
+        let known = self.known.get(&at).filter(|known| known.holds(epoch, Some(*head)))?;
         let List::Read { expired_bytes, .. } = known.list else { return None };
         Some(head.uploaded_bytes.saturating_sub(expired_bytes))
     }
@@ -170,17 +196,23 @@ fn retained_start(
     head: &Head,
     oldest: &[ObjectRef],
     bytes: u64,
-    now: TimestampMs,
+    times: Option<(TimestampMs, Uploaded)>,
 ) -> Offset {
     let gaps = oldest.iter().take_while(|object| object.is_gap());
     let log_start = gaps.last().map_or(head.log_start, |gap| gap.name.end);
     let mut ages: Vec<SegmentAge> = oldest.iter().map(ObjectRef::age).collect();
+    if let Some((_, uploaded)) = times {
+        for age in ages.iter_mut().filter(|age| age.end <= uploaded.end) {
+            age.last_append = age.last_append.min(uploaded.time);
+        }
+    }
     if ages.last().map_or(head.log_start, |age| age.end) < head.remote_end {
         let bytes = bytes.saturating_sub(ages.iter().map(|age| age.bytes).sum());
         let (end, newest) = (head.remote_end, head.newest);
         ages.push(SegmentAge { end, bytes, largest_timestamp: newest, last_append: newest });
     }
     ages.extend(&facts.local);
+    let now = times.map(|(now, _)| now);
     let state = RetentionState { log_start, high_watermark: facts.high_watermark, now };
     let count = expired(&ages, &facts.limits, &state, ActivePolicy::MayExpire).len();
     ages.iter().take(count).map(|age| age.end).fold(log_start, Offset::max)

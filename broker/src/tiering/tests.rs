@@ -160,7 +160,7 @@ fn old_image_does_not_raise_the_log_start() {
     let retention = RetentionLimits { ms: None, bytes: None };
     let settings = TierSettings { retention, uploads: true };
     let led = Led { partition: trimmed_leader(), epoch: LeaderEpoch::FIRST, head: None, settings };
-    let round = LogStarts::default().round(&[RetentionFacts::of(&led)], TimestampMs::new(5));
+    let round = LogStarts::default().round(&[RetentionFacts::of(&led)], Some(TimestampMs::new(5)));
     assert!(round.raises.is_empty(), "{round:?}");
 }
 

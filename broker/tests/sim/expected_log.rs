@@ -45,6 +45,9 @@ pub struct ExpectedLog {
     pub has_regained: bool,
     /// Records below this offset were deleted on purpose.
     pub deleted: usize,
+    /// The highest offset below which a command or retention has ever deleted records. Unlimited once the topic was
+    /// tiered, because `tiering` then checks the deletions.
+    pub released: i64,
     /// The topic acknowledges unsynced records, or has committed nothing since it became `synced`.
     pub may_lose: bool,
     /// The topic is or was a mirror, so some offsets may have no record.

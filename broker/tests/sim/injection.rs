@@ -213,8 +213,8 @@ impl World {
 
     fn move_clock(&mut self, index: usize) -> bool {
         // At most 50 min: with a larger difference the broker would refuse the timestamps of producers.
-        self.machines[index].wall_offset_ms = self.rng.i64(-3_000_000..3_000_000);
-        self.machines[index].set_wall(self.now);
+        let about_ms = self.rng.i64(-3_000_000..3_000_000);
+        self.set_wrong_clock(index, about_ms);
         if let Some(queue) = &mut self.queue {
             let offset_ms = self.machines[index].wall_offset_ms.max(0);
             queue.wall_offset_ms_max = queue.wall_offset_ms_max.max(Some(offset_ms));

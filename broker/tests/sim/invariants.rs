@@ -2,6 +2,7 @@
 //!
 //! - Log start <= high watermark <= log end; a leader's high watermark never falls within its epoch; each epoch has one
 //!   leader.
+//! - A log start rises only by a command, or by retention in true time (`clocks`).
 //! - Below the high watermark every replica holds the same records.
 //! - An acknowledged record is committed exactly once and keeps its offset.
 //! - Every replica that the controller could elect now holds every committed record; in a `synced` topic, on its disk. A
@@ -31,6 +32,7 @@ use thalweg_broker::partition::{Durability, Partition};
 use thalweg_protocol::{LeaderEpoch, Offset, Sequence, TopicPartition};
 
 use crate::broker::Process;
+use crate::clocks::TrueAges;
 use crate::consumer::Consumer;
 use crate::expected_log::ExpectedLog;
 use crate::machine::{Machine, broker_of, index_of};
@@ -50,6 +52,7 @@ pub fn ensure(holds: bool, wrong: impl FnOnce() -> String) -> CheckResult {
 
 #[derive(Debug, Default)]
 pub struct Invariants {
+    pub ages: TrueAges,
     expected: BTreeMap<TopicPartition, ExpectedLog>,
     /// By machine.
     observed: [BTreeMap<TopicPartition, ObservedLog>; BROKERS_MAX],
@@ -76,6 +79,7 @@ impl Invariants {
 
     /// Checks the broker on this machine after an event.
     pub fn check(&mut self, machines: &mut [Machine], index: usize, now: Duration) -> CheckResult {
+        self.ages.observe(&machines[index], now);
         let time_of_process = machines[index].time_of_process(now);
         let is_damaged = machines[index].is_damaged;
         let Some(process) = &mut machines[index].process else { return Ok(()) };
@@ -206,6 +210,12 @@ impl Invariants {
         let high_watermark = partition.high_watermark();
         ensure(log_start <= high_watermark && high_watermark <= log_end, || {
             format!("the high watermark {high_watermark} is outside the log {log_start}..{log_end}")
+        })?;
+        if partition.settings().tiering.is_some() || partition.head().is_some() {
+            expected.released = i64::MAX;
+        }
+        ensure(expected.may_have_gaps || log_start.get() <= expected.released, || {
+            format!("the records below {log_start} are deleted without a command or retention")
         })?;
         observed.follow_log(partition)?;
         let entry = image.partition(at).filter(|entry| entry.leader == broker_of(index));
@@ -393,6 +403,7 @@ impl Invariants {
     /// Records below this offset were deleted on purpose.
     pub fn deleted(&mut self, at: TopicPartition, below: Offset) {
         let expected = self.expected.entry(at).or_default();
+        expected.released = expected.released.max(below.get());
         expected.deleted = expected.deleted.max(usize::try_from(below.get()).unwrap());
     }
 

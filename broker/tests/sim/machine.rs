@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_broker::base::{Clock, ManualClock, Monotonic};
+use thalweg_broker::base::{Clock, Monotonic, StoredClock};
 use thalweg_broker::cluster::Probed;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
@@ -96,6 +96,8 @@ pub struct Machine {
     pub blocked: Option<(Duration, Duration)>,
     /// Difference between the machine's wall clock and the true time.
     pub wall_offset_ms: i64,
+    /// Stands for the file with the state of the clock.
+    pub stored_clock: Option<StoredClock>,
     pub armed: Option<Armed>,
     /// The disk was replaced or lost a folder, and the operator has not yet confirmed that all replicas exist again.
     pub may_lack_replicas: bool,
@@ -157,6 +159,7 @@ impl Machine {
             paused_until: None,
             blocked: None,
             wall_offset_ms: 0,
+            stored_clock: None,
             armed: None,
             may_lack_replicas: false,
             is_damaged: false,
@@ -174,6 +177,7 @@ impl Machine {
 
     pub fn take_blank_disk(&mut self, rng: &mut Rng) {
         (self.disk, self.copy, self.may_lack_replicas) = (blank_disk(rng), None, true);
+        self.stored_clock = None;
     }
 
     pub fn take_copy(&mut self, rng: &mut Rng) {
@@ -242,15 +246,8 @@ impl Machine {
         Ok(())
     }
 
-    fn wall(&self, now: Duration) -> TimestampMs {
+    pub fn wall(&self, now: Duration) -> TimestampMs {
         TimestampMs::new(EPOCH_MS + i64::try_from(now.as_millis()).unwrap() + self.wall_offset_ms)
-    }
-
-    /// Sets the wall clock, not the monotonic one.
-    pub fn set_wall(&self, now: Duration) {
-        if let Some(process) = &self.process {
-            process.clock.set_wall(self.wall(now));
-        }
     }
 
     /// When the next sync begins, ends or is published.
@@ -280,8 +277,9 @@ impl Machine {
     /// Advances the process's clocks to `now`.
     pub fn set_now(&self, now: Duration) {
         if let Some(process) = &self.process {
-            let clock: &ManualClock = &process.clock;
+            let clock = &process.machine_clock;
             clock.advance(self.time_of_process(now).since(clock.now()));
+            clock.set_wall(self.wall(now));
         }
     }
 

@@ -22,6 +22,7 @@
 mod admin_requests;
 mod broker;
 mod client;
+mod clocks;
 mod consumer;
 mod crashes;
 mod defects;

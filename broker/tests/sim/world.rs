@@ -407,12 +407,9 @@ impl World {
             }
             Node::Broker(index) => {
                 let ports = self.ports(node);
+                self.machines[index].set_now(self.now);
+                self.watch_clock(index);
                 let machine = &mut self.machines[index];
-                machine.set_now(self.now);
-                if self.queue.is_some() {
-                    // Each advance drops a part of a millisecond, and due times need exact clocks.
-                    machine.set_wall(self.now);
-                }
                 let mut context = ProcessContext {
                     me: node,
                     now: self.now,

@@ -8,7 +8,8 @@ use thalweg_protocol::native::{
     ApiError, BrokerEndpoint, DescribeClusterRequest, DescribeReplicasRequest,
     DescribeTopicsRequest, DescribedBroker, DescribedPartition, DescribedTopic,
     ElectLeadersRequest, Elected, Election, MetadataRequest, RebuildReplicasRequest,
-    RebuildReplicasResponse, ReplicatedTopic, Request, StrayId, StrayReplica, StrayReplicasRequest,
+    RebuildReplicasResponse, ReplicatedTopic, Request, ResumeExpiryRequest, StrayId, StrayReplica,
+    StrayReplicasRequest,
 };
 use thalweg_protocol::{BrokerId, ErrorCode, Offset, PartitionIndex, TopicId};
 
@@ -214,6 +215,19 @@ impl Admin {
         let request = RebuildReplicasRequest { broker };
         self.router
             .ask_cluster(&operation, Target::Broker(broker), &request, |answer, _| Ok(answer))
+            .await
+    }
+
+    /// Confirms that a broker's clock is right, so that records, offsets and producers expire by
+    /// age again after the clock has jumped. Returns whether the broker had paused. The broker
+    /// refuses while its clock differs from those of the other brokers.
+    pub async fn resume_expiry(&self, broker: BrokerId) -> Result<bool, AdminError> {
+        let operation = format!("resume the expiry of broker {broker}");
+        let request = ResumeExpiryRequest { broker };
+        self.router
+            .ask_cluster(&operation, Target::Broker(broker), &request, |answer, _| {
+                Ok(answer.resumed)
+            })
             .await
     }
 

@@ -8,7 +8,7 @@ macro_rules! apis {
     ($($(#[$meta:meta])* $name:ident($request:ident) = $number:literal, $text:literal, $min:literal..=$max:literal;)*) => {
         /// A kind of request, by its number on the wire.
         ///
-        /// Numbers 38 and 39 are kept for groups, 46 to 49 for replication, 51 to 59 for Raft.
+        /// Numbers 38 and 39 are kept for groups, 46 to 49 for replication, 52 to 59 for Raft.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Api {
             $($(#[$meta])* $name,)*
@@ -144,6 +144,8 @@ apis! {
     ShardCall(ShardCallRequest) = 45, "shard_call", 0..=0;
     /// Lists or chooses the brokers that keep the metadata.
     Voters(VotersRequest) = 50, "voters", 0..=0;
+    /// Ends a broker's pause of the expiry by age.
+    ResumeExpiry(ResumeExpiryRequest) = 51, "resume_expiry", 0..=0;
     /// Lists users, ACLs and quotas.
     DescribeAccess(DescribeAccessRequest) = 60, "describe_access", 0..=0;
     /// Changes users, ACLs and quotas.

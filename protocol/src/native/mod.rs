@@ -62,6 +62,7 @@ mod remove_broker;
 mod replica_fetch;
 mod replica_read;
 mod replica_synced;
+mod resume_expiry;
 mod security_status;
 mod shard_call;
 mod start_queue;
@@ -197,6 +198,7 @@ pub use replica_read::{ReplicaReadRequest, ReplicaReadResponse};
 pub use replica_synced::{
     ReplicaSyncedPartition, ReplicaSyncedRequest, ReplicaSyncedResponse, ReplicaSyncedTopic,
 };
+pub use resume_expiry::{ResumeExpiryRequest, ResumeExpiryResponse};
 pub use security_status::{
     ListenerSecurity, SecurityStatusRequest, SecurityStatusResponse, SeenClient, SeenDenial,
 };

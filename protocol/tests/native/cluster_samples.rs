@@ -128,6 +128,10 @@ pub(crate) fn rebuild_replicas() -> (RebuildReplicasRequest, RebuildReplicasResp
     )
 }
 
+pub(crate) fn resume_expiry() -> (ResumeExpiryRequest, ResumeExpiryResponse) {
+    (ResumeExpiryRequest { broker: BrokerId::new(3) }, ResumeExpiryResponse { resumed: true })
+}
+
 pub(crate) fn remove_broker() -> (RemoveBrokerRequest, RemoveBrokerResponse) {
     let last_copy = |partition, others: &[i32]| LastCopy {
         topic: "earthquakes".into(),

@@ -111,6 +111,7 @@ fn replica_requests_match_vectors() {
     check(cluster_samples::remove_broker());
     check(cluster_samples::upgrade_cluster());
     check(cluster_samples::voters());
+    check(cluster_samples::resume_expiry());
 }
 
 #[test]

@@ -333,6 +333,8 @@ messages! {
     BrokerSettingsRequest {}
     BrokerSettingsResponse { broker, settings }
     AppliedSetting { key, value, source, doc }
+    ResumeExpiryRequest { broker }
+    ResumeExpiryResponse { resumed }
     VotersRequest { choose, accept_single }
     VotersResponse { chosen, voters }
     DescribedVoter { broker, role, host, port, state }

@@ -10,6 +10,7 @@ use super::moves::{DrainArgs, MoveArgs, MovesArgs, RetireArgs};
 use super::rebuild::RebuildArgs;
 use super::recover::RecoverArgs;
 use super::remove::RemoveArgs;
+use super::resume_expiry::ResumeExpiryArgs;
 use super::set::SetArgs;
 use super::status::StatusArgs;
 use super::stray::StrayArgs;
@@ -52,6 +53,8 @@ pub(crate) enum ClusterCommand {
     Recover(RecoverArgs),
     /// List or delete partition folders that the cluster does not know
     Stray(StrayArgs),
+    /// Confirm the clock of a broker that has paused its expiry by age after a jump
+    ResumeExpiry(ResumeExpiryArgs),
 }
 
 impl ClusterCommand {
@@ -73,6 +76,7 @@ impl ClusterCommand {
                 Self::Upgrade(args) => args.run(console).await,
                 Self::Recover(args) => args.run(console).await,
                 Self::Stray(args) => args.run(console).await,
+                Self::ResumeExpiry(args) => args.run(console).await,
             }
         })
     }

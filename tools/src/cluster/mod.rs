@@ -9,6 +9,7 @@ mod moves;
 mod rebuild;
 mod recover;
 mod remove;
+mod resume_expiry;
 mod set;
 mod status;
 mod stray;

@@ -55,6 +55,7 @@ mod bad_network;
 mod brokers;
 mod chaos;
 mod checking;
+mod clocks;
 mod commands;
 mod controller;
 mod copy;

@@ -1,5 +1,6 @@
 //! Shifts the wall clock of a running broker an hour forward and back. Records must stay in order, nothing may be deleted
-//! early or wait for the hour to pass, and a timestamp in the future must be rejected with a specific error.
+//! early or wait for the hour to pass, and a timestamp in the future must be rejected with a specific error. After a
+//! jump, a single broker expires nothing until an operator confirms its clock.
 
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, runtime, say};
@@ -19,6 +20,7 @@ const LENIENT: &[(&str, &str)] = &[
 const STRICT: &str = "strict";
 
 const HOUR: i64 = 3_600;
+const MONTH: i64 = 30 * 24 * HOUR;
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
@@ -66,4 +68,43 @@ fn clock_jumps_change_no_order_and_delete_nothing() {
         ledger.len(),
         shim.clock_readings()
     ));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn jump_pauses_expiry_through_a_restart_until_the_command() {
+    let temp = tempfile::tempdir().unwrap();
+    let shim = Shim::build();
+    let variables = shim.variables();
+    let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let settings = ["storage.retention_check_interval_ms=50ms"];
+    let start = || Broker::start_set(&temp.path().join("data"), &settings, &variables);
+    let records = |broker: &Broker| broker.run(&["consume", TOPIC, "--from", "beginning"]).good();
+    let await_deletion = |broker: &Broker| {
+        let removed = "thalweg_removed_segments_total";
+        broker.metrics_until("a deletion", |now| now.sum(removed, "") > 0.0);
+        assert_eq!(records(broker).stdout, "");
+    };
+    let mut broker = start();
+    broker.run(&["topic", "create", TOPIC, "--partitions", "1"]).good();
+    broker.run_with(&["produce", TOPIC], b"one\n").good();
+    shim.shift_clock(MONTH);
+    for _ in 0..2 {
+        broker.metrics_until("the pause", |now| now.sum("thalweg_expiry_paused", "") > 0.0);
+        broker.log_until("thalweg cluster resume-expiry 1");
+        let (status, body) = broker.get("/readyz");
+        assert!(status == 200 && body.contains("the clock has jumped ahead"), "{body}");
+        assert_eq!(records(&broker).stdout, "one\n");
+        assert_eq!(broker.stop(), 0);
+        broker = start();
+    }
+    let resumed = broker.run(&["cluster", "resume-expiry", "1"]).good();
+    assert_eq!(resumed.stdout, "broker 1 resumes its expiry by age\n");
+    await_deletion(&broker);
+
+    // A long stop is no jump.
+    broker.run_with(&["produce", TOPIC], b"two\n").good();
+    assert_eq!(broker.stop(), 0);
+    shim.shift_clock(2 * MONTH);
+    await_deletion(&start());
 }

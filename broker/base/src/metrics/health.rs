@@ -22,6 +22,7 @@ pub struct HealthMetrics {
     sick: [(&'static str, Gauge); CAUSES.len()],
     /// From the controller's clock, in either direction.
     pub clock_difference: Gauge,
+    pub expiry_paused: Gauge,
 }
 
 impl HealthMetrics {
@@ -29,6 +30,7 @@ impl HealthMetrics {
         Self {
             sick: CAUSES.map(|cause| (cause, registry.gauge(names::SICK, &[cause]))),
             clock_difference: registry.gauge(names::CLOCK_DIFFERENCE, &[]),
+            expiry_paused: registry.gauge(names::EXPIRY_PAUSED, &[]),
         }
     }
 

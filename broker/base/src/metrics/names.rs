@@ -136,6 +136,8 @@ metrics! {
         "1 for the cause for which this broker is sick and not ready.";
     CLOCK_DIFFERENCE = Gauge, "thalweg_clock_difference_seconds", Seconds, [],
         "How far this broker's wall clock differs from the controller's, in either direction.";
+    EXPIRY_PAUSED = Gauge, "thalweg_expiry_paused", Count, [],
+        "1 while nothing expires by age on this broker, because its clock may be wrong.";
     VOTERS = Gauge, "thalweg_voters", Count, [],
         "Brokers that keep the metadata together, as this broker knows: a majority must run for elections and changes of topics.";
     LIVE_VOTERS = Gauge, "thalweg_live_voters", Count, [],

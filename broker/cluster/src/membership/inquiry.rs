@@ -1,4 +1,4 @@
-//! Asks the other brokers whether they accept connections, and whether they have a controller.
+//! Asks the other brokers whether they accept connections, whether they have a controller, and for their time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,10 +7,12 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use thalweg_base::{PeerTime, PeerTimes};
 use thalweg_protocol::BrokerId;
 
 use super::service::ControllerService;
 use crate::metadata::image::Broker;
+use crate::metadata::record::{OPERATIONS_SINCE, WITNESSES_SINCE};
 use crate::peers::{ClusterCall, ClusterReply, Probed};
 
 /// The time for a broker to answer.
@@ -37,6 +39,51 @@ pub async fn find_unreachable(service: &ControllerService) -> Vec<BrokerId> {
     };
     let probes: Vec<_> = others.cloned().map(probe).collect();
     join_all(probes).await.into_iter().flatten().collect()
+}
+
+/// Reads the wall clocks of the unfenced brokers and of the voters, until the answers are `enough`. A broker of 0.3.0 tells
+/// its time only as the controller, in the answer to a report of the usage: that answer is `reported`.
+pub async fn read_clocks(
+    service: &ControllerService,
+    reported: Option<(BrokerId, PeerTime)>,
+    enough: impl Fn(&PeerTimes) -> bool,
+) -> PeerTimes {
+    let image = service.image();
+    let mut times = PeerTimes { is_alone: true, ..PeerTimes::default() };
+    let mut calls = FuturesUnordered::new();
+    for broker in image.brokers().filter(|broker| broker.id != service.broker()) {
+        if broker.metadata_version_max >= WITNESSES_SINCE {
+            times.is_alone = false;
+            times.silent += usize::from(!broker.fenced);
+            if !broker.fenced || image.voters().of(broker.id).is_some() {
+                calls.push(read_clock(service, broker));
+            }
+        } else if broker.id == image.controller() && image.metadata_version() >= OPERATIONS_SINCE {
+            let time = reported.filter(|(id, _)| *id == broker.id).map(|(_, time)| time);
+            times.is_alone = false;
+            times.silent += usize::from(time.is_none());
+            times.answers.extend(time);
+        }
+    }
+    while let Some(answer) = calls.next().await {
+        let Some((broker, time)) = answer else { continue };
+        times.silent -= usize::from(!broker.fenced);
+        times.answers.push(time);
+        if enough(&times) {
+            break;
+        }
+    }
+    times
+}
+
+async fn read_clock<'a>(
+    service: &ControllerService,
+    broker: &'a Broker,
+) -> Option<(&'a Broker, PeerTime)> {
+    let sent = service.now();
+    let call = service.calls().call_broker(broker.id, ClusterCall::ReadClock, ANSWER_TIMEOUT);
+    let Ok(ClusterReply::Time(time)) = call.await else { return None };
+    Some((broker, PeerTime { sent, received: service.now(), time }))
 }
 
 /// Asks all other brokers for their controller, on a broker whose heartbeats get no response.

@@ -23,7 +23,7 @@ pub use checking::ClusterChecker;
 pub use copying::copy_metadata;
 pub use downtime::Downtimes;
 pub use heartbeats::{DirectoryTrouble, Heartbeats, HeartbeatsOptions};
-pub use inquiry::{OtherController, find_other_controller, find_unreachable};
+pub use inquiry::{OtherController, find_other_controller, find_unreachable, read_clocks};
 pub use joining::{JoinError, JoinOptions, join_cluster, register_voter};
 pub use presence::{Presence, Reports};
 pub use service::{ControllerRoute, ControllerService, ControllerServiceOptions};

@@ -260,6 +260,7 @@ impl ControllerService {
                 ClusterReply::Noted
             }
             ClusterCall::MeasureLoss => self.measure_loss().await,
+            ClusterCall::ReadClock => ClusterReply::Time(self.options.clock.wall()),
             call if self.is_controller() => self.control(call, timeout).await,
             _ => self.replies().referral(),
         }

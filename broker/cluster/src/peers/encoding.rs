@@ -26,6 +26,7 @@ encode_enum! {
         9 => ReportUsage(usage),
         10 => DescribeBalance,
         11 => MeasureLoss,
+        12 => ReadClock,
         30 => Announce { broker, endpoints },
     }
 }
@@ -69,6 +70,7 @@ impl ClusterCall {
             Self::ReportUsage(_) => "report the usage",
             Self::DescribeBalance => "describe the balancer",
             Self::MeasureLoss => "measure the packet loss",
+            Self::ReadClock => "read the clock",
         }
     }
 

@@ -28,7 +28,8 @@ impl Transactions {
             if let Some(entry) = self.ids.get_mut(&id)
                 && let Some(open) = &entry.stored.open
             {
-                let left = entry.stored.timeout().saturating_sub(age(open.started, context.wall));
+                let open_for = context.may_expire.then(|| age(open.started, context.wall));
+                let left = entry.stored.timeout().saturating_sub(open_for.unwrap_or_default());
                 entry.deadline = context.now.plus(left);
             }
             self.send_markers(&id, context);
@@ -120,9 +121,8 @@ impl Transactions {
 
     /// Lets an id of this creator expire early. Returns false if none has been idle for long enough.
     fn displace(&mut self, creator: Option<&Name>, context: &GroupContext<'_>) -> bool {
-        let Some(id) = self.idle.next(creator, self.options.id_idle_min, context.wall) else {
-            return false;
-        };
+        let idle = self.idle.next(creator, self.options.id_idle_min, context.wall);
+        let Some(id) = idle.filter(|_| context.may_expire) else { return false };
         self.write(&id, None);
         self.round.displaced_ids += 1;
         true

@@ -16,7 +16,7 @@ use std::time::Duration;
 use thalweg_base::metrics::CompactionMetrics;
 use thalweg_base::{Clock, Tasks};
 use thalweg_foundation::MutexExt;
-use thalweg_protocol::{TimestampMs, TopicPartition};
+use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use thalweg_storage::{
     CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
     LogError, compact,
@@ -26,7 +26,7 @@ use self::asked::Shared;
 pub use self::asked::{CompactorHandle, Standing};
 pub use self::stepped::SteppedCompactor;
 use self::throttle::Throttle;
-use crate::driver::partition::Partition;
+use crate::driver::partition::{Partition, prepare_expiry};
 use crate::driver::table::Table;
 
 /// The pause before a log whose run failed is tried again.
@@ -134,10 +134,13 @@ impl Worker {
         self.forget_others(&online);
         let mut due = Vec::new();
         for partition in online {
-            if let Err(error) = partition.close_segment(self.clock.wall(), false) {
+            partition.with_log(&mut |log| {
+                prepare_expiry(log, &*self.clock);
+            });
+            if let Err(error) = partition.close_segment(self.clock.stamp(), false) {
                 tracing::warn!(%partition, %error, "no segment closed for compaction");
             }
-            let Some(plan) = partition.plan_compaction(self.clock.wall()) else { continue };
+            let Some(plan) = partition.plan_compaction(self.clock.stamp()) else { continue };
             let known =
                 self.shared.state.locked().logs.get(&partition.at()).cloned().unwrap_or_default();
             let (topic, number) = (partition.topic(), partition.at().partition);
@@ -161,7 +164,7 @@ impl Worker {
     /// before the request.
     fn make_stable(&self, partition: &Arc<Partition>) {
         let end = partition.reader().log_end();
-        if let Err(error) = partition.close_segment(self.clock.wall(), true) {
+        if let Err(error) = partition.close_segment(self.clock.stamp(), true) {
             tracing::warn!(%partition, %error, "no segment closed for compaction");
             return;
         }
@@ -176,13 +179,19 @@ impl Worker {
 
     fn compact(&self, partition: &Arc<Partition>, is_asked: bool) {
         let (at, begun) = (partition.at(), self.clock.now());
-        let request = partition.request(&self.options, self.clock.wall(), is_asked);
+        let expiry_time = self.clock.expiry_time();
+        if expiry_time.is_none() && partition.has_minimum_lag() && !is_asked {
+            // Only the clock tells which records are old enough.
+            return;
+        }
+        let now = expiry_time.unwrap_or_else(|| self.clock.stamp());
+        let request = partition.request(&self.options, now, is_asked);
         let mut throttle = Throttle::new(begun);
         let mut pace = |bytes| {
             let until = throttle.spend(bytes, self.options.bytes_per_second_max);
             until.is_none_or(|until| self.shared.wait(until.since(self.clock.now()), false))
         };
-        let outcome = partition.compact(&request, &mut pace);
+        let outcome = partition.compact_keeping(expiry_time.is_none(), &request, &mut pace);
         let took = self.clock.now().since(begun);
         match outcome {
             Ok(sum) => {
@@ -267,8 +276,24 @@ impl Partition {
         request: &CompactionRequest,
         pace: &mut dyn FnMut(u64) -> bool,
     ) -> Result<CompactionStats, CompactionError> {
+        self.compact_keeping(false, request, pace)
+    }
+
+    /// With `keeps_tombstones`, no tombstone or marker expires.
+    fn compact_keeping(
+        &self,
+        keeps_tombstones: bool,
+        request: &CompactionRequest,
+        pace: &mut dyn FnMut(u64) -> bool,
+    ) -> Result<CompactionStats, CompactionError> {
         let with_log = |with: &mut dyn FnMut(&mut _)| self.with_log(with);
-        compact(&self.reader, &with_log, &|| self.tombstones_kept_from(), request, pace)
+        let kept_from =
+            || if keeps_tombstones { Offset::ZERO } else { self.tombstones_kept_from() };
+        compact(&self.reader, &with_log, &kept_from, request, pace)
+    }
+
+    fn has_minimum_lag(&self) -> bool {
+        self.settings().log.compaction.is_some_and(|rules| rules.lag_ms_min > 0)
     }
 
     fn request(

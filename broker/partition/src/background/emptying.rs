@@ -57,7 +57,7 @@ impl Emptying {
     }
 
     fn retain(&mut self, partition: Arc<Partition>, table: &Table, clock: &dyn Clock) {
-        if let Err(error) = partition.retain_exactly(clock.wall(), table.has_current_settings()) {
+        if let Err(error) = partition.retain_exactly(clock, table.has_current_settings()) {
             report(&partition, &error);
         }
         if let Some(share) = partition.deleted_share() {

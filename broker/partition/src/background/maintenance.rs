@@ -118,9 +118,8 @@ impl Rounds {
 
     /// Rolls old segments, and deletes those past their retention.
     fn retain(&self) {
-        let now = self.clock.wall();
         for partition in self.table.online() {
-            match partition.clean(now) {
+            match partition.clean(&*self.clock) {
                 Ok(0) => {}
                 Ok(segments) => tracing::info!(%partition, segments, "old segments deleted"),
                 Err(error) => tracing::warn!(%partition, %error, "retention failed; trying again"),

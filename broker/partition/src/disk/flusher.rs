@@ -108,8 +108,8 @@ impl Flusher {
         self.shared.clock.now()
     }
 
-    pub(crate) fn wall(&self) -> thalweg_protocol::TimestampMs {
-        self.shared.clock.wall()
+    pub(crate) fn stamp(&self) -> thalweg_protocol::TimestampMs {
+        self.shared.clock.stamp()
     }
 
     /// Removes a closed or deleted partition. The result of a sync in progress is ignored for it.

@@ -8,12 +8,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use thalweg_base::Clock;
 use thalweg_foundation::MutexExt;
-use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset};
 use thalweg_storage::Reclaiming;
 use thalweg_storage::checkpoint::CheckpointError;
 
-use super::partition::Partition;
+use super::partition::{Partition, prepare_expiry};
 use crate::error::PartitionError;
 use crate::state::history::ReplicaPosition;
 use crate::state::replica::Input;
@@ -140,12 +141,12 @@ impl Partition {
     /// that, because once it is elected, all replicas delete up to its log start.
     pub(crate) fn retain_exactly(
         self: &Arc<Self>,
-        now: TimestampMs,
+        clock: &dyn Clock,
         has_current_settings: bool,
     ) -> Result<(), PartitionError> {
         let mut guard = self.lock_log()?;
         let log = self.open(&mut guard)?;
-        log.sample_append_time(now);
+        let now = prepare_expiry(log, clock);
         let bounds = self.deletion_bounds();
         let log_start = log.retention_start(now, bounds.retention_end).max(bounds.deleted_end);
         if log_start == log.local_start() {

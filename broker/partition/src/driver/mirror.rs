@@ -189,7 +189,7 @@ impl Partition {
         mut guard: LockedLog<'_>,
         epoch: LeaderEpoch,
     ) -> Result<(), PartitionError> {
-        let now = self.directory.flusher().wall();
+        let now = self.directory.flusher().stamp();
         let sealed = abort_and_seal(self.open(&mut guard)?, epoch, now);
         self.finish_append(guard, epoch, None, Growth::Records(None))?;
         let aborted = sealed.map_err(|error| self.append_failed(error))?;

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
+use thalweg_base::Clock;
 use thalweg_base::metrics::{PartitionFigures, PartitionMetrics, TopicSeries};
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariants::Violation;
@@ -305,12 +306,16 @@ impl Partition {
     }
 
     /// Rolls and deletes segments by age and size. Returns the number of deleted segments.
-    pub fn clean(&self, now: TimestampMs) -> Result<usize, PartitionError> {
+    pub fn clean(&self, clock: &dyn Clock) -> Result<usize, PartitionError> {
+        // Before the lock, because it may read a whole segment.
+        self.reader.examine_future_times(clock.stamp());
         let mut guard = self.lock_log()?;
         let log = self.open(&mut guard)?;
-        log.expire_producers(now);
+        let now = prepare_expiry(log, clock);
+        if let Some(now) = now {
+            log.expire_producers(now);
+        }
         self.traffic.displaced_producers.increment(log.take_displaced_producers());
-        log.sample_append_time(now);
         if !self.leads_in(LeaderEpoch::FIRST) {
             // A follower deletes the same records as its leader.
             return Ok(0);
@@ -428,6 +433,17 @@ impl Partition {
     pub fn durability(&self) -> Durability {
         self.settings.load().durability
     }
+}
+
+/// Brings the log's times up to date, and returns the time against which its records and producers may expire. The caller
+/// holds the log, so no append has a later time.
+pub(crate) fn prepare_expiry(log: &mut Log, clock: &dyn Clock) -> Option<TimestampMs> {
+    let now = clock.expiry_time();
+    if let Some(now) = now {
+        log.lower_future_times(now);
+    }
+    log.sample_append_time(now.unwrap_or_else(|| clock.stamp()));
+    now
 }
 
 impl SyncTarget for Partition {

@@ -101,7 +101,7 @@ impl Partition {
             let lowered = self.high_watermark().min(log.local_start()).min(remote_end);
             self.high_watermark.store(lowered.get(), Ordering::Release);
             self.dir().lower_high_watermarks([(self.at(), lowered)]).map_err(unwritten)?;
-            log.start_over(remote_end, &[], self.directory.flusher().wall())
+            log.start_over(remote_end, &[], self.directory.flusher().stamp())
         } else {
             log.delete_below(remote_end.min(elected.log_end)).map(drop)
         };

@@ -3,6 +3,7 @@
 use std::io::ErrorKind;
 use std::sync::Arc;
 
+use thalweg_base::ManualClock;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset};
 
 use super::node::{NOW, Node, leadership};
@@ -18,7 +19,7 @@ fn expire_all(node: &Node, has_current_settings: bool) {
     let mut settings = Settings::clone(&node.partition.settings());
     settings.log.retention_ms = Some(1);
     node.partition.alter(settings).unwrap();
-    node.partition.retain_exactly(NOW.plus(2), has_current_settings).unwrap();
+    node.partition.retain_exactly(&ManualClock::new(NOW.plus(2)), has_current_settings).unwrap();
 }
 
 /// Both replicas have three committed records.

@@ -120,6 +120,7 @@ impl Metadata {
             has_current_lease: true,
             is_upgraded: true,
             has_queues: true,
+            may_expire: true,
         }
     }
 }

@@ -7,5 +7,6 @@ pub(crate) mod describe_quorum;
 mod drain_broker;
 pub(crate) mod log_dirs;
 pub(crate) mod remove_broker;
+mod resume_expiry;
 pub(crate) mod upgrade_cluster;
 mod voters;

@@ -72,7 +72,7 @@ fn append_of(asked: MirroredPartition) -> (TopicPartition, MirroredAppend) {
 
 fn append(services: &Services, at: TopicPartition, append: &MirroredAppend) -> Appended {
     let appended = services.table.ask(at, |partition| {
-        Ok((Arc::clone(partition), partition.append_mirrored(append, services.clock.wall())?))
+        Ok((Arc::clone(partition), partition.append_mirrored(append, services.clock.stamp())?))
     });
     appended.map_err(|error| match error {
         PartitionError::UnexpectedEnd { log_end, .. } => {

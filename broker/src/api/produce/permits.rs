@@ -51,7 +51,7 @@ pub(super) async fn append_permitted(
     let Transaction { id, enlists } = transaction;
     let permit = services.groups.permit(id, pair, *enlists, partitions, timeout).await;
     let permit = permit.map_err(|error| Failure::from(error).shortened());
-    let now = services.clock.wall();
+    let now = services.clock.stamp();
     let gathering = earlier.unwrap_or_else(|| services.pacer.gather_for(NEXT_PERMIT_WAIT_MAX));
     queue.keep_permitted(Arc::clone(&gathering));
     let append = |unpermitted: Unpermitted| {

@@ -51,6 +51,6 @@ impl Queued {
             }
             AppendAttempt::NeedsPermit(_) => unreachable!("no transactional batch is queued"),
         };
-        Ok(partition.append(&batch, self.leader_epoch, true, services.clock.wall())?)
+        Ok(partition.append(&batch, self.leader_epoch, true, services.clock.stamp())?)
     }
 }

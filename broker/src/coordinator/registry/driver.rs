@@ -135,7 +135,7 @@ impl SchemaRegistry {
     /// Returns false if the log has grown since the decision.
     fn append(&self, leadership: &Leadership, change: &Change) -> Result<bool, RegistryError> {
         let (now, mut builder) =
-            (self.clock.wall(), BatchBuilder::new(Compression::None, usize::MAX));
+            (self.clock.stamp(), BatchBuilder::new(Compression::None, usize::MAX));
         for record in &change.records {
             let added =
                 builder.try_append(now, Some(&record.key), record.value.as_deref(), NO_HEADERS);

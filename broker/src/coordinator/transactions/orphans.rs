@@ -153,7 +153,7 @@ impl Orphans {
         let (router, options) = (&self.calls.router, self.calls.router.options());
         match orphan {
             Suspect::Records(at, open) => {
-                let now = options.clock.wall();
+                let now = options.clock.stamp();
                 let appended = options.table.get(at).and_then(|it| it.abort_orphan(open, now));
                 // A partition that refuses the marker has another leader, or is checked again later.
                 let Ok(Some(accepted)) = appended else { return Ok(false) };

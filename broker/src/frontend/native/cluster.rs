@@ -103,6 +103,12 @@ impl Translate for native::RebuildReplicasRequest {
     }
 }
 
+impl Translate for native::ResumeExpiryRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(self, Reply::plain)
+    }
+}
+
 impl Translate for native::RemoveBrokerRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let Self { broker, accept_loss } = self;

@@ -87,7 +87,7 @@ impl Assignment {
 
     fn create_log(&self, wanted: &Wanted, directory: &Arc<Directory>) -> Result<Log, LogError> {
         let (dir, at) = (directory.dir(), wanted.at);
-        let (options, now) = (self.settings(&wanted.topic).log, self.options.clock.wall());
+        let (options, now) = (self.settings(&wanted.topic).log, self.options.clock.stamp());
         // A crash between creating the folder and committing it leaves an empty log, which is used. A log with records
         // was moved away while this broker was offline, or is damaged: the controller has ordered a new one. The
         // exception is a cluster that was recovered from a copy of its metadata without the commit: these records are

@@ -1,19 +1,17 @@
-//! Reports this broker's disks, replicas, sync times and the brokers that it cannot reach to the controller, and compares the
-//! clocks of the two.
+//! Reports this broker's disks, replicas, sync times and the brokers that it cannot reach to the controller, and passes on the
+//! controller's time.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{BrokerId, TimestampMs};
-
-use crate::base::{Clock, Readiness};
+use crate::base::{Clock, PeerTime};
 use crate::cluster::{
     ClusterCall, ClusterReply, ControllerLink, ControllerService, Image, MetadataHandle,
     MetadataIndex, OPERATIONS_SINCE, Usage, find_unreachable,
 };
-use crate::metrics::HealthMetrics;
 use crate::partition::Table;
 use crate::replication::{measure_usage, sync_median};
+use crate::server::clock_watch::ClockWatch;
 
 /// The interval of the reports, and the timeout of each.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -21,20 +19,13 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// The number of reports in a row that an idle broker omits. Each costs time for every replica.
 const OMITTED_MAX: u8 = 4;
 
-/// The difference between two clocks from which it is reported.
-const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(5);
-
-/// The part of the readiness.
-const CLOCK: &str = "clock";
-
 pub(in crate::server) struct UsageReporter {
     pub(in crate::server) incarnation: u64,
     pub(in crate::server) table: Arc<Table>,
     pub(in crate::server) metadata: MetadataHandle,
     pub(in crate::server) service: Arc<ControllerService>,
     pub(in crate::server) controller: Arc<dyn ControllerLink>,
-    pub(in crate::server) readiness: Readiness,
-    pub(in crate::server) metrics: Arc<HealthMetrics>,
+    pub(in crate::server) clock_watch: Arc<ClockWatch>,
     pub(in crate::server) clock: Arc<dyn Clock>,
 }
 
@@ -45,19 +36,18 @@ impl UsageReporter {
         let is_wanted = |image: &Arc<Image>| {
             image.brokers().len() > 1 && image.metadata_version() >= OPERATIONS_SINCE
         };
-        let (mut schedule, mut clocks_differ) = (Schedule::default(), false);
+        let mut schedule = Schedule::default();
         while newest.wait_for(is_wanted).await.is_ok() {
             let pause = tokio::time::sleep(INTERVAL);
-            if let Some(difference) = self.report(&mut schedule).await {
-                let controller = self.metadata.image().controller();
-                clocks_differ = self.show_clock(difference, controller, clocks_differ);
+            if let Some(time) = self.report(&mut schedule).await {
+                self.clock_watch.controller_answered(self.metadata.image().controller(), time);
             }
             pause.await;
         }
     }
 
-    /// Sends a report if one is due. Returns the least difference between this broker's clock and the controller's.
-    async fn report(&self, schedule: &mut Schedule) -> Option<Duration> {
+    /// Sends a report if one is due. Returns the controller's time.
+    async fn report(&self, schedule: &mut Schedule) -> Option<PeerTime> {
         let unreachable = find_unreachable(&self.service).await;
         let image = self.metadata.image();
         let is_quiet = unreachable.is_empty() && sync_median(&self.table).is_none();
@@ -68,30 +58,11 @@ impl UsageReporter {
         let log_bytes = usage.disks.iter().map(|disk| disk.log_bytes).sum();
         let state = (is_quiet && image.moves().next().is_none())
             .then_some(QuietState { changed: image.changed(), log_bytes });
-        let sent = self.clock.wall();
+        let sent = self.clock.now();
         let reply = self.controller.call(ClusterCall::ReportUsage(usage), INTERVAL).await;
-        let Ok(ClusterReply::Time(theirs)) = reply else { return None };
+        let Ok(ClusterReply::Time(time)) = reply else { return None };
         schedule.reported(state);
-        Some(difference(sent, theirs, self.clock.wall()))
-    }
-
-    /// Returns whether the clocks differ.
-    fn show_clock(&self, difference: Duration, controller: BrokerId, did_differ: bool) -> bool {
-        self.metrics.clock_difference.set(difference);
-        if difference < CLOCK_DIFFERENCE_MAX {
-            self.readiness.ready(CLOCK);
-            return false;
-        }
-        let problem = format!(
-            "the clock differs by {} s from that of the controller, broker {controller}; timestamps and retention \
-             depend on the clocks, so synchronise them with NTP",
-            difference.as_secs()
-        );
-        if !did_differ {
-            tracing::warn!("{problem}");
-        }
-        self.readiness.limited(CLOCK, problem);
-        true
+        Some(PeerTime { sent, received: self.clock.now(), time })
     }
 }
 
@@ -127,13 +98,6 @@ impl Schedule {
     }
 }
 
-/// How far `theirs` lies outside of the time between `sent` and `received`.
-fn difference(sent: TimestampMs, theirs: TimestampMs, received: TimestampMs) -> Duration {
-    let (early, late) =
-        (sent.get().saturating_sub(theirs.get()), theirs.get().saturating_sub(received.get()));
-    Duration::from_millis(u64::try_from(early.max(late)).unwrap_or(0))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -167,14 +131,5 @@ mod tests {
         assert_eq!(reports("ggg...g.g..."), "RRRR    RR  ");
         assert_eq!(reports("...m...ss..."), "RR RR  RRRR ");
         assert_eq!(reports("......ll...."), "RR    RRR   ");
-    }
-
-    #[test]
-    fn round_trip_is_no_difference_of_clocks() {
-        let between = |theirs| {
-            let [sent, theirs, received] = [10_000, theirs, 11_500].map(TimestampMs::new);
-            difference(sent, theirs, received).as_millis()
-        };
-        assert_eq!([4_000, 10_000, 11_500, 18_500].map(between), [6_000, 0, 0, 7_000]);
     }
 }

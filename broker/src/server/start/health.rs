@@ -6,6 +6,7 @@ use super::parts::Parts;
 use super::supervision::supervised;
 use crate::cluster::Heartbeats;
 use crate::replication::LeaderSessions;
+use crate::server::clock_watch::{ClockWatch, ClockWatchOptions};
 use crate::server::health::{Monitor, UsageReporter, Vitals};
 
 impl Parts {
@@ -15,11 +16,30 @@ impl Parts {
         Arc::new(Vitals::new(Arc::clone(&self.table), data, clock))
     }
 
+    /// Compares the clock once before the logs are opened, because their recovery and their first appends need the time.
+    pub(super) fn watch_clock(&self) -> Arc<ClockWatch> {
+        let Self { listening, membership, table, .. } = self;
+        let first = table.directories().first().expect("a broker has a log directory");
+        let watch = Arc::new(ClockWatch::open(ClockWatchOptions {
+            broker: membership.broker,
+            clock: Arc::clone(&listening.guarded_clock),
+            service: Arc::clone(&membership.service),
+            dir: Arc::clone(first.dir()),
+            readiness: listening.readiness.clone(),
+            metrics: Arc::clone(&listening.metrics.health),
+        }));
+        listening.control.block_on(watch.compare());
+        watch.save();
+        self.spawn("clock", Arc::clone(&watch).run());
+        watch
+    }
+
     pub(super) fn watch_health(
         &self,
         vitals: Arc<Vitals>,
         heartbeats: &Arc<Heartbeats>,
         followers: &Arc<LeaderSessions>,
+        clock_watch: &Arc<ClockWatch>,
     ) {
         let Self { listening, membership, table, .. } = self;
         let monitor = Monitor {
@@ -40,8 +60,7 @@ impl Parts {
             metadata: membership.metadata.clone(),
             service: Arc::clone(&membership.service),
             controller: Arc::clone(&membership.controller),
-            readiness: listening.readiness.clone(),
-            metrics: Arc::clone(&listening.metrics.health),
+            clock_watch: Arc::clone(clock_watch),
             clock: Arc::clone(&listening.clock),
         };
         let stop = listening.stop.clone();

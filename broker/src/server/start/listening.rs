@@ -17,7 +17,7 @@ use super::retirement::Retirement;
 use super::sockets::{Sockets, bind_all, listener_name};
 use super::supervision::supervised;
 use crate::auth::{Auth, AuthOptions};
-use crate::base::{Clock, Readiness, SystemClock, Tasks};
+use crate::base::{Clock, GuardedClock, Readiness, SystemClock, Tasks};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
 use crate::server::capacity::connection_slots::ConnectionSlots;
@@ -38,6 +38,8 @@ pub(super) const RECOVERING: &str = "the broker is recovering its partitions";
 pub(super) struct Listening {
     pub(super) config: Arc<BrokerConfig>,
     pub(super) clock: Arc<dyn Clock>,
+    /// The same clock, for the parts that change its state.
+    pub(super) guarded_clock: Arc<GuardedClock>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) readiness: Readiness,
     pub(super) auth: Arc<Auth>,
@@ -71,7 +73,8 @@ impl Listening {
         let config = Arc::new(config);
         let metrics = Metrics::new(&config);
         let (data, control) = runtimes()?;
-        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+        let guarded_clock = Arc::new(GuardedClock::new(Arc::new(SystemClock::new())));
+        let clock: Arc<dyn Clock> = Arc::<GuardedClock>::clone(&guarded_clock);
         let stop = CancellationToken::new();
         let auth = Arc::new(Auth::start(&AuthOptions {
             config: Arc::clone(&config),
@@ -89,6 +92,7 @@ impl Listening {
         readiness.not_ready("start", RECOVERING);
         let listening = Self {
             clock,
+            guarded_clock,
             readiness,
             auth,
             stop,

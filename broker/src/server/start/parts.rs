@@ -208,6 +208,7 @@ impl Parts {
             auth: Arc::clone(&self.listening.auth),
             config: Arc::clone(&self.listening.config),
             clock: Arc::clone(&self.listening.clock),
+            guarded_clock: Arc::clone(&self.listening.guarded_clock),
             stop: self.listening.stop.clone(),
         });
         let identity = BrokerIdentity {

@@ -53,7 +53,7 @@ pub(crate) async fn retain(options: TieringOptions, mut surveys: watch::Receiver
         let mut facts = logs.read(led, RetentionFacts::of).await;
         // The facts of a slow directory may be older than a change of the retention.
         facts.retain(|facts| limits.get(&facts.partition) == Some(&facts.limits));
-        let round = starts.round(&facts, options.clock.wall());
+        let round = starts.round(&facts, options.clock.expiry_time());
         unread.extend(round.reads.into_iter().map(|chain| (chain.partition, chain)));
         if !round.raises.is_empty() {
             options.submit(ControllerRequest::RaiseStarts { raises: round.raises }).await;

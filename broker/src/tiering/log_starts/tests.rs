@@ -48,14 +48,14 @@ fn facts(ms: Option<i64>, bytes: Option<u64>) -> RetentionFacts {
 
 /// The log start that a round asks for, and the number of lists that it reads.
 fn round(starts: &mut LogStarts, facts: &RetentionFacts, now: i64) -> (Option<i64>, usize) {
-    let round = starts.round(std::slice::from_ref(facts), TimestampMs::new(now));
+    let round = starts.round(std::slice::from_ref(facts), Some(TimestampMs::new(now)));
     (round.raises.first().map(|raise| raise.log_start.get()), round.reads.len())
 }
 
 /// A planner that has asked for the list, and has got these objects.
 fn with_list(facts: &RetentionFacts, objects: Option<Vec<ObjectRef>>) -> LogStarts {
     let mut starts = LogStarts::default();
-    let chain = starts.round(std::slice::from_ref(facts), TimestampMs::new(0)).reads[0];
+    let chain = starts.round(std::slice::from_ref(facts), Some(TimestampMs::new(0))).reads[0];
     starts.list_read(&chain, objects.map(|objects| Oldest { objects, ..Oldest::default() }));
     starts
 }
@@ -83,6 +83,24 @@ fn objects_expire_one_by_one() {
     let facts = facts(Some(100), None);
     for (now, expected) in [(110, None), (111, Some(10)), (121, Some(20)), (141, Some(40))] {
         assert_eq!(round(&mut with_all_objects(&facts), &facts, now), (expected, 0), "{now}");
+    }
+}
+
+#[test]
+fn only_sizes_count_without_a_time() {
+    let facts = facts(Some(0), Some(300));
+    let raises = with_all_objects(&facts).round(std::slice::from_ref(&facts), None).raises;
+    assert_eq!(raises[0].log_start, Offset::new(10));
+}
+
+#[test]
+fn append_in_the_future_counts_from_the_first_round() {
+    let last_append = TimestampMs::new(1_000_000);
+    let mut facts = facts(Some(100), None);
+    facts.head = facts.head.map(|head| Head { newest: last_append, ..head });
+    let objects = vec![ObjectRef { last_append, ..object(0) }];
+    for (now, expected) in [(110, None), (111, Some(10))] {
+        assert_eq!(round(&mut with_list(&facts, Some(objects.clone())), &facts, now).0, expected);
     }
 }
 

@@ -71,7 +71,8 @@ pub(crate) fn plan(
     let mut plan = CompactionPlan { from: cleaned, end: start, ..CompactionPlan::default() };
     for segment in closed {
         let is_dirty = segment.end > cleaned;
-        let is_young = log.now.since(segment.newest) < options.lag_ms_min;
+        // Without a minimum lag, a timestamp in the future holds nothing up.
+        let is_young = log.now.since(segment.newest).max(0) < options.lag_ms_min;
         let mut is_stable = segment.end <= log.stable_end;
         if planted(Defect::CompactAboveStableEnd) {
             is_stable = true;

@@ -289,9 +289,11 @@ fn has_own_horizon(header: &BatchHeader, rules: &Rules<'_>) -> bool {
 }
 
 /// The horizon for a batch that has none of its own, if this pass removes all that it supersedes.
+/// Also replaces a later horizon, which a clock has set while it was ahead.
 fn new_horizon(header: &BatchHeader, rules: &Rules<'_>) -> Option<TimestampMs> {
-    let is_due = header.last_offset() < rules.map_end && !has_own_horizon(header, rules);
-    is_due.then(|| rules.now.plus(rules.delete_retention_ms))
+    let horizon = rules.now.plus(rules.delete_retention_ms);
+    let keeps_own = has_own_horizon(header, rules) && header.base_timestamp <= horizon;
+    (header.last_offset() < rules.map_end && !keeps_own).then_some(horizon)
 }
 
 /// Whether the tombstones or the marker of the batch have expired.

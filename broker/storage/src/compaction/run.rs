@@ -57,7 +57,7 @@ impl LogReader {
             base: segment.base_offset(),
             end: segments.end_of(place, log_end),
             bytes: segment.visible(),
-            newest: segment.newest().max(segment.last_append()),
+            newest: segment.newest_given().max(segment.last_append()),
             last_append: segment.last_append(),
         };
         let states: Vec<_> = segments.as_slice().iter().enumerate().map(state).collect();

@@ -32,6 +32,12 @@ impl AppendTimes {
         self.samples.iter().take_while(|(_, at)| *at < time).last().map(|(end, _)| *end)
     }
 
+    pub(super) fn lower(&mut self, to: TimestampMs) {
+        for (_, time) in &mut self.samples {
+            *time = to.min(*time);
+        }
+    }
+
     /// Call this after a truncation, because other records get the same offsets.
     pub(super) fn clear(&mut self) {
         self.samples.clear();

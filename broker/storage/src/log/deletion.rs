@@ -46,13 +46,14 @@ impl Log {
         Ok(removed)
     }
 
-    /// Deletes segments that the topic's retention no longer keeps, and that lie below the high watermark.
+    /// Deletes segments that the topic's retention no longer keeps, and that lie below the high watermark. Without
+    /// a time, only sizes count.
     pub fn apply_retention(
         &mut self,
-        now: TimestampMs,
+        now: impl Into<Option<TimestampMs>>,
         high_watermark: Offset,
     ) -> Result<DeletedSegments, LogError> {
-        let Some(expired_end) = self.expired_end(now, high_watermark) else {
+        let Some(expired_end) = self.expired_end(now.into(), high_watermark) else {
             return Ok(DeletedSegments::default());
         };
         self.shared.dir.before_delete()?;
@@ -61,7 +62,11 @@ impl Log {
     }
 
     /// The end of the whole segments that retention no longer keeps, if there are any.
-    pub(super) fn expired_end(&self, now: TimestampMs, high_watermark: Offset) -> Option<Offset> {
+    pub(super) fn expired_end(
+        &self,
+        now: Option<TimestampMs>,
+        high_watermark: Offset,
+    ) -> Option<Offset> {
         let limits =
             RetentionLimits { ms: self.options.retention_ms, bytes: self.options.retention_bytes };
         let state = RetentionState { log_start: self.local_start(), high_watermark, now };
@@ -95,7 +100,7 @@ impl Log {
         let age = |(place, segment): (usize, &Arc<Segment>)| SegmentAge {
             end: segments.end_of(place, log_end),
             bytes: segment.visible(),
-            largest_timestamp: segment.newest(),
+            largest_timestamp: segment.newest_given(),
             last_append: segment.last_append(),
         };
         segments.as_slice().iter().enumerate().map(age).collect()
@@ -194,7 +199,7 @@ impl LogReader {
         let age = |(place, segment): (usize, &Arc<Segment>)| {
             let end = Some(segments.end_of(place, log_end)).filter(|end| *end > from)?;
             let bytes = segment.visible().saturating_sub(bytes_below(segment, from, end));
-            let (largest_timestamp, last_append) = (segment.newest(), segment.last_append());
+            let (largest_timestamp, last_append) = (segment.newest_given(), segment.last_append());
             (bytes > 0).then_some(SegmentAge { end, bytes, largest_timestamp, last_append })
         };
         segments.as_slice().iter().enumerate().filter_map(age).collect()

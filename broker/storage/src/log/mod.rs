@@ -12,6 +12,7 @@ mod compaction_options;
 mod comparison;
 mod deleted_producers;
 mod deletion;
+mod future_times;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod log;
 mod lost_range;

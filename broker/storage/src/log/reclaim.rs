@@ -33,10 +33,15 @@ impl Log {
     }
 
     /// The first offset that retention keeps if it need not keep whole segments. It is at most the
-    /// high watermark, or else the log start. May block on the disk.
-    pub fn retention_start(&self, now: TimestampMs, high_watermark: Offset) -> Offset {
+    /// high watermark, or else the log start. Without a time, only sizes count. May block on the disk.
+    pub fn retention_start(
+        &self,
+        now: impl Into<Option<TimestampMs>>,
+        high_watermark: Offset,
+    ) -> Offset {
+        let now = now.into();
         let whole_segments = self.expired_end(now, self.log_end());
-        let by_age = self.options.retention_ms.and_then(|ms| self.start_by_age(now.plus(-ms)));
+        let by_age = self.options.retention_ms.and_then(|ms| self.start_by_age(now?.plus(-ms)));
         let by_size = self.options.retention_bytes.and_then(|bytes| self.start_by_size(bytes));
         let start = whole_segments.max(by_age).max(by_size).unwrap_or(Offset::ZERO);
         start.min(high_watermark).max(self.local_start())

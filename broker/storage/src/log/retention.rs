@@ -47,8 +47,8 @@ pub struct RetentionState {
     pub log_start: Offset,
     /// Segments that end above it are kept, whatever their age.
     pub high_watermark: Offset,
-    /// The broker's clock.
-    pub now: TimestampMs,
+    /// `None` while the broker's clock may be wrong: then no segment is too old.
+    pub now: Option<TimestampMs>,
 }
 
 /// Why a segment can be deleted.
@@ -93,10 +93,10 @@ fn reason(
     limits: &RetentionLimits,
     state: &RetentionState,
 ) -> Option<ExpiryReason> {
-    let age_ms = state.now.since(segment.newest());
+    let age_ms = state.now.map(|now| now.since(segment.newest()));
     if segment.end <= state.log_start {
         Some(ExpiryReason::BelowLogStart)
-    } else if limits.ms.is_some_and(|ms| age_ms > ms) {
+    } else if age_ms.zip(limits.ms).is_some_and(|(age_ms, ms)| age_ms > ms) {
         Some(ExpiryReason::Age)
     } else if limits.bytes.is_some_and(|bytes| bytes_after >= bytes) {
         Some(ExpiryReason::Size)
@@ -128,7 +128,7 @@ mod tests {
         RetentionState {
             log_start: Offset::new(log_start),
             high_watermark: Offset::new(high_watermark),
-            now: TimestampMs::new(now),
+            now: Some(TimestampMs::new(now)),
         }
     }
 
@@ -185,6 +185,13 @@ mod tests {
         assert_eq!(stays(&all, strict, state(0, 9, 1000)), []);
         assert_eq!(stays(&all, strict, state(0, 10, 1000)), [ExpiryReason::Age]);
         assert_eq!(stays(&all, strict, state(0, 29, 1000)), [ExpiryReason::Age; 2]);
+    }
+
+    #[test]
+    fn only_sizes_count_without_a_time() {
+        let limits = RetentionLimits { ms: Some(0), bytes: Some(200) };
+        let paused = RetentionState { now: None, ..state(0, 30, 0) };
+        assert_eq!(stays(&segments(&[(1, 1); 3]), limits, paused), [ExpiryReason::Size]);
     }
 
     #[test]

@@ -404,6 +404,22 @@ impl ProducerTable {
         expired.len()
     }
 
+    /// Lowers the times of batches and markers that lie after `to`.
+    pub(crate) fn lower_times(&mut self, to: TimestampMs) {
+        let mut has_lowered = false;
+        for known in self.producers.values_mut() {
+            let batches = known.batches.iter_mut().map(|batch| &mut batch.appended);
+            let marker = known.marker.as_mut().map(|marker| &mut marker.appended);
+            for appended in batches.chain(marker).filter(|appended| **appended > to) {
+                *appended = to;
+                has_lowered = true;
+            }
+        }
+        if has_lowered {
+            self.reindex();
+        }
+    }
+
     pub fn clear(&mut self) {
         *self = Self { discarded_end: self.discarded_end, ..Self::new() };
     }

@@ -301,7 +301,8 @@ fn note_last_appends(
         // If the time is unknown, or a crash may have prevented its update, assume a recent append: records are then
         // kept longer, never shorter.
         let grew_since = !checkpointed.clean && newest == Some(base);
-        let last_append = known.filter(|_| !grew_since).map_or(now, |known| known.last_append);
+        let known = known.map_or(now, |known| known.last_append);
+        let last_append = if grew_since { known.max(now) } else { known };
         segment.record_times(segment.newest(), last_append);
     }
 }

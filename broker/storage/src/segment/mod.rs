@@ -6,6 +6,7 @@ mod deleted;
 mod extent;
 mod find;
 mod freshness;
+mod given_times;
 mod indexes;
 mod key_progress;
 mod list;

@@ -24,6 +24,7 @@ use super::aborted::AbortedSlot;
 use super::deleted::DeletedFiles;
 use super::extent::Extent;
 use super::freshness::Freshness;
+use super::given_times::GivenTimes;
 use super::key_progress::KeyProgressSlot;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
@@ -65,6 +66,7 @@ pub(crate) struct Segment {
     newest: AtomicI64,
     /// The time of the last append, by the broker's clock.
     last_append: AtomicI64,
+    pub(super) given_times: GivenTimes,
     offsets: RwLock<Sparse<OffsetEntry>>,
     times: RwLock<Sparse<TimeEntry>>,
     aborted: AbortedSlot,
@@ -151,6 +153,7 @@ impl Segment {
             reserved: ReservedBlocks::new(0),
             newest: AtomicI64::new(TimestampMs::NONE.get()),
             last_append: AtomicI64::new(TimestampMs::NONE.get()),
+            given_times: GivenTimes::default(),
             offsets: RwLock::new(Sparse::new()),
             times: RwLock::new(Sparse::new()),
             key_progress: KeyProgressSlot::default(),
@@ -366,6 +369,10 @@ impl Segment {
     pub(crate) fn record_times(&self, newest: TimestampMs, appended: TimestampMs) {
         self.newest.fetch_max(newest.get(), Ordering::AcqRel);
         self.last_append.fetch_max(appended.get(), Ordering::AcqRel);
+    }
+
+    pub(crate) fn lower_last_append(&self, to: TimestampMs) {
+        self.last_append.fetch_min(to.get(), Ordering::AcqRel);
     }
 
     /// The largest timestamp; [`TimestampMs::NONE`] without any.

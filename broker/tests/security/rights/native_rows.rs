@@ -265,6 +265,7 @@ fn cluster() -> Vec<Row> {
             n::ElectLeadersRequest { elections: vec![election] }
         }),
         native(&[(Alter, Cluster)], |_| n::RebuildReplicasRequest { broker: ABSENT_BROKER }),
+        native(&[(Alter, Cluster)], |_| n::ResumeExpiryRequest { broker: ABSENT_BROKER }),
         native(&[(Alter, Cluster)], |_| n::RemoveBrokerRequest {
             broker: ABSENT_BROKER,
             accept_loss: false,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use thalweg_broker::base::{Clock, ManualClock, Monotonic};
+use thalweg_broker::base::{Clock, GuardedClock, Monotonic};
 use thalweg_broker::cluster::{
     Admission, Broker, ClusterCall, ClusterReply, ColdStart, ControllerCore, ControllerRequest,
     EntryId, HEARTBEAT_INTERVAL, Image, Liveness, LivenessOptions, MetadataPosition, Probed,
@@ -19,7 +19,7 @@ use crate::quorum::QuorumHandle;
 /// The parts of the process on which the controller works.
 pub struct Host<'a> {
     pub core: &'a mut ControllerCore,
-    pub clock: &'a ManualClock,
+    pub clock: &'a GuardedClock,
     /// Numbers the controller's own requests.
     pub submissions: &'a mut Submissions,
     pub incarnation: u64,

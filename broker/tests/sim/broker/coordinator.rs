@@ -42,7 +42,11 @@ pub struct Surroundings {
     pub table: Arc<Table>,
     pub topics: ImageTopics,
     pub now: Monotonic,
+    /// The time of appends and commits.
     pub wall: TimestampMs,
+    /// The uncorrected clock, by which queues deliver.
+    pub machine_wall: TimestampMs,
+    pub may_expire: bool,
     pub has_current_metadata: bool,
     /// The latest time at which the image is known to have been complete.
     pub metadata_confirmed: Option<Monotonic>,
@@ -57,6 +61,7 @@ impl Surroundings {
         GroupContext {
             now: self.now,
             wall: self.wall,
+            may_expire: self.may_expire,
             topics: &self.topics,
             groups_elsewhere: 0,
             members_elsewhere: 0,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_broker::base::{Clock, ManualClock, Monotonic};
+use thalweg_broker::base::{Clock, GuardedClock, Monotonic};
 use thalweg_broker::partition::{DamagedRange, Follower, Partition, ReplicaRecords, Table};
 use thalweg_broker::replication::{
     CatchUpRate, FetchId, FetchOptions, FetchState, FollowerStep, ReplicaFetched, uncompacted,
@@ -81,7 +81,7 @@ impl Fetchers {
     }
 
     /// Copies the records that are damaged on a leader's disk from its other followers.
-    pub fn pass_damage(&mut self, peers: &Peers, clock: &ManualClock, totals: &mut Totals) {
+    pub fn pass_damage(&mut self, peers: &Peers, clock: &GuardedClock, totals: &mut Totals) {
         for Fetcher { state, stopped, .. } in self.leaders.values_mut() {
             for (partition, epoch, range) in stopped.drain(..) {
                 let (at, from) = (partition.at(), partition.reader().log_end());
@@ -111,7 +111,7 @@ impl Fetchers {
                         continue;
                     }
                 };
-                let done = step.execute(&partition, clock.wall());
+                let done = step.execute(&partition, clock.stamp());
                 state.executed(&partition, false, done, clock.now());
             }
         }
@@ -162,10 +162,10 @@ impl Fetchers {
         leader: BrokerId,
         id: FetchId,
         fetched: ReplicaFetched,
-        clock: &ManualClock,
+        clock: &GuardedClock,
         context: &mut ProcessContext<'_>,
     ) {
-        let (now, wall) = (clock.now(), clock.wall());
+        let (now, wall) = (clock.now(), clock.stamp());
         let Some(fetcher) = self.leaders.get_mut(&leader) else { return };
         fetcher.fetches.retain(|(other, _)| *other != id);
         for (at, step) in fetcher.state.answered(id, fetched, now) {

@@ -1,6 +1,6 @@
 //! Repairs the damaged logs of a broker in place, with the records of other replicas.
 
-use thalweg_broker::base::{Clock, ManualClock};
+use thalweg_broker::base::{Clock, GuardedClock};
 use thalweg_broker::cluster::{ControllerRequest, Image, Partition as PartitionEntry};
 use thalweg_broker::partition::Partition;
 use thalweg_protocol::BrokerId;
@@ -18,7 +18,7 @@ pub fn heal(
     replicas: &mut Replicas,
     image: &Image,
     peers: &Peers,
-    clock: &ManualClock,
+    clock: &GuardedClock,
     totals: &mut Totals,
 ) -> Vec<ControllerRequest> {
     let Replicas { table, fetchers, repair_attempts, .. } = replicas;

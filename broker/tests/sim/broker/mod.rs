@@ -29,6 +29,7 @@
 //! - A repair reads other replicas and rewrites a segment in one step. A damaged leader holds
 //!   writes back until its repair ends, and hands over only to a replica that has the records.
 //! - The operator sends the request of a clean stop.
+//! - Clocks are compared without messages (`clocks/watch.rs`), and their stored state is not on the simulated disk.
 //! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would accept a write.
 //! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that relies on the order of
 //!   connections if the request is older than the load of its shard.

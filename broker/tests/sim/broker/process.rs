@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_broker::base::{Clock, ManualClock, Monotonic};
+use thalweg_broker::base::{Clock, GuardedClock, ManualClock, Monotonic};
 use thalweg_broker::cluster::{
     BalanceReport, ClusterCall, ClusterReply, ControllerCore, ControllerRequest,
     ControllerResponse, Endpoint, EntryId, FileMetadataLog, FileMetadataLogOptions, Heartbeat,
@@ -34,6 +34,7 @@ use super::shard::ImageTopics;
 use super::stale_reply::take_stale_for_refused;
 use super::submissions::{Purpose, Submissions};
 use super::tiering::{self, TieringDriver};
+use crate::clocks::ClockWatch;
 use crate::defects::DriverDefect;
 use crate::history::History;
 use crate::machine::{DiskSpeed, Machine, broker_of, node_of};
@@ -98,7 +99,9 @@ pub struct Process {
     pub address: Address,
     pub core: ControllerCore,
     pub replicas: Option<Replicas>,
-    pub clock: Arc<ManualClock>,
+    pub machine_clock: Arc<ManualClock>,
+    pub clock: Arc<GuardedClock>,
+    pub clock_watch: ClockWatch,
     pub(super) broker: BrokerId,
     incarnation: u64,
     dir: Arc<LogDir>,
@@ -158,7 +161,11 @@ impl Process {
         let mut ids = rng.fork();
         let rules = Rules { has_store: machine.tiering.is_some(), ..Rules::default() };
         let mut core = ControllerCore::new(log, rules, move || ids.u128(..));
-        let clock = Arc::new(ManualClock::new(wall));
+        let machine_clock = Arc::new(ManualClock::new(wall));
+        let clock = Arc::new(GuardedClock::new(Arc::clone(&machine_clock) as _));
+        if let Some(stored) = &machine.stored_clock {
+            clock.restore(stored);
+        }
         let is_formed = quorum.is_formed();
         let is_controller = broker == machine.controller && !is_formed;
         let is_observer = !is_controller && !quorum.is_voter();
@@ -180,7 +187,9 @@ impl Process {
             quorum,
             core,
             replicas: None,
+            machine_clock,
             clock,
+            clock_watch: ClockWatch::default(),
             broker,
             incarnation,
             dir,
@@ -301,7 +310,9 @@ impl Process {
             metadata_confirmed: self.membership.lease.confirmed(image.index()),
             topics: ImageTopics(image),
             now,
-            wall: self.clock.wall(),
+            wall: self.clock.stamp(),
+            machine_wall: self.clock.wall(),
+            may_expire: self.clock.expiry_time().is_some(),
             has_current_metadata: self.has_current_metadata(now),
         })
     }
@@ -557,7 +568,7 @@ impl Process {
             submissions: &mut self.submissions,
             objects: access.objects.as_ref(),
             now: self.clock.now(),
-            wall: self.clock.wall(),
+            clock: &*self.clock,
         };
         let new = || TieringDriver::new(self.broker, access.timing);
         self.tiering.get_or_insert_with(new).run(&mut host, context);

@@ -151,7 +151,7 @@ impl QueueDriver {
         let logs = LedLogs { table: &broker.table, image, isolation: settings.isolation() };
         let state = QueueContext {
             now: broker.now,
-            wall: broker.wall,
+            wall: broker.machine_wall,
             settings: &settings,
             settings_confirmed: broker.metadata_confirmed,
             limits,

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_broker::base::{Clock, ManualClock, Monotonic};
+use thalweg_broker::base::{Clock, GuardedClock, Monotonic};
 use thalweg_broker::cluster::{ControllerRequest, Image, MetadataIndex};
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
@@ -115,7 +115,7 @@ impl Replicas {
         me: Follower,
         incarnation: u64,
         dir: &Arc<LogDir>,
-        clock: &Arc<ManualClock>,
+        clock: &Arc<GuardedClock>,
         config: &Arc<BrokerConfig>,
         metrics: &Arc<Metrics>,
     ) -> Self {

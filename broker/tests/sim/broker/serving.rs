@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_broker::AppendQueue;
-use thalweg_broker::base::{Clock, ManualClock, Monotonic};
+use thalweg_broker::base::{Clock, GuardedClock, Monotonic};
 use thalweg_broker::cluster::Image;
 use thalweg_broker::partition::{
     Accepted, AppendAttempt, Commit, Gathering, Outcome, PartitionError, ReadFrom, ReadRequest,
@@ -112,7 +112,7 @@ impl Serving {
         to: (Address, u64),
         request: ClientRequest,
         image: &Image,
-        clock: &ManualClock,
+        clock: &GuardedClock,
         context: &mut ProcessContext<'_>,
     ) {
         let served = match request {
@@ -177,10 +177,10 @@ impl Serving {
         (client, first_number): (Address, u64),
         (at, epoch): (TopicPartition, LeaderEpoch),
         batches: Vec<Bytes>,
-        clock: &ManualClock,
+        clock: &GuardedClock,
         context: &mut ProcessContext<'_>,
     ) {
-        let (queue, wall) = (AppendQueue::default(), clock.wall());
+        let (queue, wall) = (AppendQueue::default(), clock.stamp());
         let gathering = (first_number % 4 == 3).then(|| {
             let new = || (Arc::default(), clock.now().plus(ROUND_INTERVAL));
             Arc::clone(&self.round.get_or_insert_with(new).0)

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use thalweg_broker::base::Monotonic;
+use thalweg_broker::base::{Clock, Monotonic};
 use thalweg_broker::cluster::{Catalog, ControllerRequest, Image};
 use thalweg_broker::partition::Table;
 use thalweg_broker::tiering::{
     CatalogStep, CatalogWriter, LogStarts, RetentionFacts, UploadFacts, UploadStep, Uploads,
     led_partitions, newest_catalog, sweep,
 };
-use thalweg_protocol::{BrokerId, TimestampMs};
+use thalweg_protocol::BrokerId;
 use thalweg_remote::{Chain, Condition, Objects};
 
 use super::process::ProcessContext;
@@ -33,7 +33,7 @@ pub struct Host<'a> {
     /// `None` without `tiering.url`.
     pub objects: Option<&'a Objects>,
     pub now: Monotonic,
-    pub wall: TimestampMs,
+    pub clock: &'a dyn Clock,
 }
 
 impl Host<'_> {
@@ -121,7 +121,7 @@ impl TieringDriver {
         led.retain(|led| is_round || self.starts.is_urgent(led));
         if !host.awaits(&Purpose::Retention) {
             let facts: Vec<_> = led.iter().map(RetentionFacts::of).collect();
-            let round = self.starts.round(&facts, host.wall);
+            let round = self.starts.round(&facts, host.clock.expiry_time());
             for chain in round.reads {
                 self.begin(Work::ReadOldest(chain), host.now, context);
             }
@@ -141,7 +141,7 @@ impl TieringDriver {
     fn control(&mut self, host: &Host<'_>, context: &mut ProcessContext<'_>) {
         let is_writing = self.pending.iter().any(|(_, work)| matches!(work, Work::Catalog(_)));
         if !is_writing && !host.awaits(&Purpose::Catalog) {
-            let label = (host.wall, context.rng.u64(..));
+            let label = (host.clock.wall(), context.rng.u64(..));
             if let Some(step) = self.catalogs.next(host.image, host.now, label) {
                 self.begin(Work::Catalog(step), host.now, context);
             }
@@ -241,7 +241,7 @@ fn trim_logs(host: &Host<'_>, context: &mut ProcessContext<'_>) {
     for partition in host.table.online().iter().filter(|it| it.settings().tiering.is_some()) {
         let before = partition.reader().local_start();
         // Ignore the result: a failure changes the state of the directory.
-        drop(partition.clean(host.wall));
+        drop(partition.clean(host.clock));
         let local_start = partition.reader().local_start();
         if before < local_start {
             context.log(|| format!("{partition}: local start {local_start}"));

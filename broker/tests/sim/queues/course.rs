@@ -100,6 +100,7 @@ impl World {
         for machine in &mut self.machines {
             machine.wall_offset_ms = offset_ms;
         }
+        self.invariants.ages.is_excused |= offset_ms != 0;
     }
 
     /// Waits until the queue has finished all records, and judges what its workers have seen.

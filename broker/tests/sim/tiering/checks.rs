@@ -11,6 +11,7 @@ use thalweg_storage::Head;
 
 use super::bucket::Bucket;
 use super::objects::{StoredObjects, place_of};
+use crate::clocks::TrueAges;
 use crate::invariants::{CheckResult, Invariants, ensure};
 use crate::machine::{Machine, broker_of};
 use crate::records::Record;
@@ -131,7 +132,7 @@ impl Checks {
                     invariants.deleted(at, old.remote_end);
                 }
                 (Some(old), Some(new)) if !is_recovered && !takes_over => {
-                    self.check_change(at, &old, &new, totals)
+                    self.check_change(at, &old, &new, &invariants.ages, totals)
                         .map_err(|it| format!("{at}: {it}"))?;
                 }
                 _ => {}
@@ -165,6 +166,7 @@ impl Checks {
         at: TopicPartition,
         old: &Head,
         new: &Head,
+        ages: &TrueAges,
         totals: &mut Totals,
     ) -> CheckResult {
         ensure(old.log_start <= new.log_start && old.remote_end <= new.remote_end, || {
@@ -182,7 +184,8 @@ impl Checks {
         ensure(
             ["retention.ms", "retention.bytes"].iter().any(|it| configs.get(*it).is_some()),
             || format!("the log start has risen to {} without a reason", new.log_start),
-        )
+        )?;
+        ages.check_expired(&self.image, at, new.log_start)
     }
 
     /// Returns whether the newest catalog is another one, or an object that was needed has changed.

@@ -259,3 +259,15 @@ fn metadata_is_recovered_from_a_copy() {
         script.world.totals.assert_occurred(&[Occurrence::AdoptedCatalog]);
     });
 }
+
+#[test]
+fn clock_ahead_expires_no_object() {
+    let defects = [(Defect::ExpireByOwnClock, "deleted too early")];
+    assert_catches(&defects, &[("retention.ms", "6000")], |script| {
+        script.save();
+        script.world.set_wrong_clock(A, 3_000_000);
+        script.run_for(2 * WHILE);
+        script.world.set_clock(A, 0);
+        script.await_head("the objects expire in time", |head| head.log_start);
+    });
+}

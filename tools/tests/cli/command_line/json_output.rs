@@ -199,6 +199,7 @@ fn page_names_every_printed_field() {
     check(&broker, "cluster move", &["cluster", "move", "events", "--to", "1"]);
     check(&broker, "cluster elect", &["cluster", "elect", "events:0"]);
     check(&broker, "cluster rebuild", &["cluster", "rebuild", "1"]);
+    check(&broker, "cluster resume-expiry", &["cluster", "resume-expiry", "1"]);
     check(&broker, "cluster upgrade", &["cluster", "upgrade"]);
     check(&broker, "cluster voters", &["cluster", "voters"]);
 

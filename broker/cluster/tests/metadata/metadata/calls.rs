@@ -102,6 +102,7 @@ fn calls() -> Vec<ClusterCall> {
             last: LastEntry { term: Term::new(2), index: MetadataIndex::new(9) },
         },
         ClusterCall::MeasureLoss,
+        ClusterCall::ReadClock,
     ]
 }
 

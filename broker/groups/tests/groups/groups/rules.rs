@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use thalweg_groups::{
     Answer, ClientInfo, Commit, CommitItem, CommittedOffset, DeleteOffsets, DescribedGroup,
-    FetchOffsets, GroupError, GroupOptions, GroupState, Heartbeat, HeartbeatAnswer, Record,
-    Request, Round, ShardState, TransactionOptions, Viewer,
+    FetchOffsets, GroupContext, GroupError, GroupOptions, GroupState, Heartbeat, HeartbeatAnswer,
+    Record, Request, Round, ShardState, TransactionOptions, Viewer,
 };
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
 
@@ -495,6 +495,10 @@ pub fn offsets_expire_after_the_group_is_empty() {
     tester.clean();
     assert_eq!(tester.committed(at(t, 0)).offset, Offset::new(5));
     tester.wait(2_000);
+    let paused = with_context(&tester.world, tester.now, |context| {
+        tester.state.clean(&GroupContext { may_expire: false, ..*context })
+    });
+    assert_eq!(paused.records, [], "nothing expires by a clock that may be wrong");
     tester.clean();
     assert_eq!(tester.committed(at(t, 0)), CommittedOffset::NONE);
     assert_eq!(tester.state.groups().count(), 0, "nothing is left of the group");

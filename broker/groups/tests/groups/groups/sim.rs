@@ -443,6 +443,7 @@ pub fn with_context<T>(world: &World, now: u64, then: impl FnOnce(&GroupContext<
         has_current_lease: true,
         is_upgraded: true,
         has_queues: true,
+        may_expire: true,
         save_bytes_elsewhere: 0,
     })
 }

@@ -125,3 +125,18 @@ fn last_markers_of_a_group_are_bounded() {
     let oldest = Record::LastMarker(pair(20_000, 0).id, None);
     assert_eq!(state.clean(&context(400_000)).records, [oldest]);
 }
+
+#[test]
+fn no_id_or_marker_expires_by_a_clock_in_doubt() {
+    let mut state = shard(TransactionOptions { ids_max: 1, ..Default::default() });
+    checkpoint(&mut state, 1, &context(0));
+    let outcome = Outcome { pair: pair(1, 0), number: TransactionNumber::new(1), marker: Commit };
+    state.round(vec![Request::WriteMarker(outcome)], &context(0));
+    let later = context(1 << 40);
+    state.tick(&context(1_000), context(1_000).now);
+    let paused = GroupContext { may_expire: false, ..later };
+    assert_eq!(state.tick(&paused, paused.now).displaced_ids, 0);
+    assert_eq!(state.clean(&paused).records, []);
+    assert!(state.clean(&later).records.contains(&Record::LastMarker(outcome.pair.id, None)));
+    assert_eq!(state.transactional_ids(), 0);
+}

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use thalweg_base::ManualClock;
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs};
 use thalweg_storage::fs::FileSystem;
@@ -158,7 +159,8 @@ fn retention_waits_for_the_repair_as_long_as_writes_do() {
         let mut settings = Settings::clone(&leader.partition.settings());
         settings.log.retention_ms = Some(1);
         leader.partition.alter(settings).unwrap();
-        let clean = || leader.partition.clean(TimestampMs::new(2 * NOW.get())).unwrap();
+        let clean =
+            || leader.partition.clean(&ManualClock::new(TimestampMs::new(2 * NOW.get()))).unwrap();
         assert_eq!(clean(), 0, "the damaged batch is deleted before its repair");
         if is_late {
             leader.partition.note_late_repair();

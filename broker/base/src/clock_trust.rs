@@ -1,0 +1,366 @@
+//! Decides whether this broker's wall clock may expire things by age. Pure.
+//!
+//! The wall clock is held against two witnesses: the clocks of the other brokers, and the *reference*, which is the last
+//! trusted time continued by the monotonic clock. The monotonic clock counts suspensions, so a suspension is no jump.
+//!
+//! ```text
+//!     start       -> Unconfirmed
+//!     Unconfirmed -> trusted: there is no other broker to ask
+//!     any         -> trusted: the clock agrees with a majority of the brokers
+//!     any         -> Differs: most brokers that answer have another time
+//!     trusted     -> Jumped : the clock leaves the reference
+//!     Jumped      -> trusted: the clock returns to the reference
+//!     Jumped, Unconfirmed -> trusted: 24 hours pass, or an operator confirms the clock
+//! ```
+//!
+//! Invariant: no stamp is more than [`CLOCK_DIFFERENCE_MAX`] before the reference, so a clock that falls behind makes
+//! nothing look older than it is.
+
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+use std::time::Duration;
+
+use thalweg_protocol::TimestampMs;
+
+use crate::clock::Monotonic;
+
+/// Two clocks agree up to this difference, and a smaller step of a clock is no jump.
+pub const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(5);
+const DIFFERENCE_MAX_MS: i64 = 5_000;
+
+/// The longest pause of a broker whose clock no other broker contradicts.
+const PAUSE_MAX: Duration = Duration::from_hours(24);
+
+/// The time after which the stored reference is replaced, although nothing else has changed.
+const STORE_INTERVAL_MS: i64 = 10 * 60 * 1_000;
+
+/// Both clocks of this broker at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ClockSample {
+    pub(crate) now: Monotonic,
+    pub(crate) wall: TimestampMs,
+}
+
+impl ClockSample {
+    fn offset_ms(self) -> i64 {
+        offset_ms(self.wall, self.now)
+    }
+}
+
+/// The wall-clock time at the start of the monotonic clock. It stays the same until the wall clock jumps.
+fn offset_ms(wall: TimestampMs, now: Monotonic) -> i64 {
+    wall.get().saturating_sub(now.as_ms())
+}
+
+const fn is_small(difference_ms: i64) -> bool {
+    difference_ms.saturating_abs() <= DIFFERENCE_MAX_MS
+}
+
+/// The wall clock of another broker, which it has read between `sent` and `received`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeerTime {
+    pub sent: Monotonic,
+    pub received: Monotonic,
+    pub time: TimestampMs,
+}
+
+impl PeerTime {
+    /// The least difference between the other broker's clock and a clock that shows `wall` at `now`.
+    pub fn difference(&self, now: Monotonic, wall: TimestampMs) -> Duration {
+        Duration::from_millis(self.lead_of(offset_ms(wall, now)).unsigned_abs())
+    }
+
+    /// How far a clock with this offset is certainly ahead of the other broker's clock.
+    fn lead_of(&self, offset: i64) -> i64 {
+        let earliest = offset_ms(self.time, self.received);
+        offset.saturating_sub(offset.max(earliest).min(self.latest_offset_ms()))
+    }
+
+    fn latest_offset_ms(&self) -> i64 {
+        offset_ms(self.time, self.sent)
+    }
+}
+
+/// The result of asking the other brokers for their time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PeerTimes {
+    pub answers: Vec<PeerTime>,
+    /// The number of unfenced brokers that have not answered.
+    pub silent: usize,
+    /// Whether the cluster has no other broker that could answer, running or not.
+    pub is_alone: bool,
+}
+
+impl PeerTimes {
+    /// The answers that prove something. A slow answer would agree with too many clocks.
+    fn prompt(&self) -> impl Iterator<Item = &PeerTime> {
+        self.answers.iter().filter(|it| it.received.since(it.sent) <= CLOCK_DIFFERENCE_MAX)
+    }
+
+    fn agreeing_with(&self, offset: i64) -> usize {
+        self.prompt().filter(|answer| is_small(answer.lead_of(offset))).count()
+    }
+
+    /// Whether this broker and those that agree with it are a majority.
+    pub(crate) fn confirm(&self, sample: ClockSample) -> bool {
+        let agreeing = self.agreeing_with(sample.offset_ms());
+        let others = self.answers.len() + self.silent;
+        agreeing > 0 && 2 * agreeing >= others
+    }
+}
+
+/// Why nothing expires by age.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExpiryPause {
+    /// Too few brokers have answered since the start.
+    Unconfirmed,
+    /// Most brokers that answer have another time. `ahead_ms` is negative for a clock that is behind.
+    Differs { ahead_ms: i64, brokers: usize },
+    /// The clock has left the reference, and too few brokers have answered since.
+    Jumped { ahead_ms: i64 },
+}
+
+impl fmt::Display for ExpiryPause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seconds = |ms: i64| ms.unsigned_abs() / 1_000;
+        match *self {
+            Self::Unconfirmed => {
+                f.write_str("too few brokers have answered since the start to confirm the clock")
+            }
+            Self::Differs { ahead_ms, brokers } => write!(
+                f,
+                "the clock differs by {} s from {} (it is {})",
+                seconds(ahead_ms),
+                if brokers == 1 { "another broker's" } else { "most other brokers'" },
+                if ahead_ms > 0 { "ahead" } else { "behind" },
+            ),
+            Self::Jumped { ahead_ms } => write!(
+                f,
+                "the clock has jumped {} by {} s",
+                if ahead_ms > 0 { "ahead" } else { "back" },
+                seconds(ahead_ms),
+            ),
+        }
+    }
+}
+
+/// The part of the state that survives a restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StoredClock {
+    /// The reference when this was stored. The true time of the next start is not earlier.
+    pub reference: TimestampMs,
+    /// How far the wall clock was ahead of the reference; 0 without a jump.
+    pub jump_ms: i64,
+    /// The part of the 24 hours of a pause that had passed.
+    pub waited: Duration,
+}
+
+impl StoredClock {
+    /// Whether `current` is worth a write to the disk.
+    pub fn is_outdated_by(&self, current: &Self) -> bool {
+        !is_small(current.jump_ms.saturating_sub(self.jump_ms))
+            || !(-DIFFERENCE_MAX_MS..STORE_INTERVAL_MS)
+                .contains(&current.reference.since(self.reference))
+            || current.waited < self.waited
+    }
+}
+
+/// The rule for the times that are stored with appends and commits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stamping {
+    pub(crate) reference_ms: i64,
+    /// Whether a majority vouches for the reference, and against the wall clock.
+    pub(crate) is_outvoted: bool,
+}
+
+impl Stamping {
+    /// In doubt the later time counts: a late stamp only keeps things longer.
+    pub(crate) fn stamp(self, sample: ClockSample) -> TimestampMs {
+        let ahead_ms = sample.offset_ms().saturating_sub(self.reference_ms);
+        let is_wall = is_small(ahead_ms) || (ahead_ms > 0 && !self.is_outvoted);
+        if is_wall { sample.wall } else { sample.wall.plus(ahead_ms.saturating_neg()) }
+    }
+}
+
+/// The witness on whose word the reference rests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Witness {
+    None,
+    /// Only this broker's clock, because there was no other broker to ask, or an operator.
+    Own,
+    Majority,
+}
+
+/// The answers of the last comparison, if most of them had another time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Dissent {
+    ahead_ms: i64,
+    brokers: usize,
+    stamping: Stamping,
+}
+
+/// A pause that ends by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Wait {
+    /// Another jump begins the wait again.
+    jump_ms: i64,
+    elapsed: Duration,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ClockTrust {
+    /// The offset of the reference from the monotonic clock.
+    reference_ms: i64,
+    witness: Witness,
+    dissent: Option<Dissent>,
+    /// After a restart the reference lacks the downtime. A smaller lead of the wall clock counts as that downtime.
+    downtime_ms_max: Option<i64>,
+    wait: Option<Wait>,
+    observed: Monotonic,
+}
+
+impl ClockTrust {
+    pub(crate) fn new(sample: ClockSample) -> Self {
+        Self {
+            reference_ms: sample.offset_ms(),
+            witness: Witness::None,
+            dissent: None,
+            downtime_ms_max: None,
+            wait: None,
+            observed: sample.now,
+        }
+    }
+
+    /// Continues from the state of an earlier process. A stop of any length is no jump, but time never runs backwards,
+    /// and a clock that had jumped ahead must have come back most of the way.
+    pub(crate) fn restore(&mut self, stored: &StoredClock, sample: ClockSample) {
+        *self = Self::new(sample);
+        self.reference_ms = offset_ms(stored.reference, sample.now);
+        self.downtime_ms_max = Some(if stored.jump_ms > 0 { stored.jump_ms / 2 } else { i64::MAX });
+        self.wait = Some(Wait { jump_ms: self.jump_ms(sample), elapsed: stored.waited });
+        self.observe(sample);
+    }
+
+    pub(crate) fn stored(&self, sample: ClockSample) -> StoredClock {
+        let jump_ms = self.jump_ms(sample);
+        StoredClock {
+            reference: sample.wall.plus(jump_ms.saturating_neg()),
+            jump_ms: if is_small(jump_ms) { 0 } else { jump_ms },
+            waited: self.wait.map_or(Duration::ZERO, |wait| wait.elapsed),
+        }
+    }
+
+    /// The one decision: `None` if things may expire by the wall clock of this sample.
+    pub(crate) fn pause(&self, sample: ClockSample) -> Option<ExpiryPause> {
+        if let Some(Dissent { ahead_ms, brokers, .. }) = self.dissent {
+            return Some(ExpiryPause::Differs { ahead_ms, brokers });
+        }
+        if self.witness == Witness::None {
+            return Some(ExpiryPause::Unconfirmed);
+        }
+        let ahead_ms = self.jump_ms(sample);
+        (!is_small(ahead_ms)).then_some(ExpiryPause::Jumped { ahead_ms })
+    }
+
+    pub(crate) fn stamping(&self) -> Stamping {
+        let own = Stamping { reference_ms: self.reference_ms, is_outvoted: false };
+        self.dissent.map_or(own, |dissent| dissent.stamping)
+    }
+
+    /// Lets time pass. Call this regularly.
+    pub(crate) fn observe(&mut self, sample: ClockSample) {
+        let former = std::mem::replace(&mut self.observed, sample.now);
+        let jump_ms = self.jump_ms(sample);
+        // The two clocks may drift apart by a millisecond in each second.
+        let drift_ms_max = (sample.now.as_ms() / 1_000 - former.as_ms() / 1_000).max(0);
+        let drift_ms = jump_ms.clamp(-drift_ms_max, drift_ms_max);
+        let is_downtime = |max: i64| is_small(jump_ms) || (0..max).contains(&jump_ms);
+        if self.downtime_ms_max.is_some_and(is_downtime) {
+            self.downtime_ms_max = None;
+            self.reference_ms = sample.offset_ms();
+        } else if is_small(jump_ms - drift_ms) {
+            self.reference_ms += drift_ms;
+        }
+        self.count_wait(sample, sample.now.since(former));
+    }
+
+    fn count_wait(&mut self, sample: ClockSample, elapsed: Duration) {
+        if self.dissent.is_some() || self.pause(sample).is_none() {
+            self.wait = None;
+            return;
+        }
+        let jump_ms = self.jump_ms(sample);
+        let same = self.wait.filter(|wait| is_small(jump_ms.saturating_sub(wait.jump_ms)));
+        let elapsed = same.map_or(Duration::ZERO, |wait| wait.elapsed.saturating_add(elapsed));
+        self.wait = Some(Wait { jump_ms, elapsed });
+        if elapsed >= PAUSE_MAX {
+            self.trust(sample.offset_ms(), Witness::Own);
+        }
+    }
+
+    /// Takes the result of a comparison that has just ended.
+    pub(crate) fn compared(&mut self, peers: &PeerTimes, sample: ClockSample) {
+        self.dissent = None;
+        let agreeing = peers.agreeing_with(sample.offset_ms());
+        if peers.confirm(sample) {
+            self.trust(sample.offset_ms(), Witness::Majority);
+        } else if peers.prompt().count() > 2 * agreeing {
+            self.dissent = Some(self.contradicted(peers, sample));
+        } else if peers.is_alone && self.witness == Witness::None {
+            self.witness = Witness::Own;
+        }
+        self.observe(sample);
+    }
+
+    /// Adopts the time of the others if it has more witnesses than the wall clock. A reference that a majority has
+    /// confirmed is a witness, too.
+    fn contradicted(&mut self, peers: &PeerTimes, sample: ClockSample) -> Dissent {
+        let own = sample.offset_ms();
+        let support = |offset: i64| {
+            let is_reference = is_small(offset.saturating_sub(self.reference_ms));
+            peers.agreeing_with(offset)
+                + usize::from(is_reference && self.witness == Witness::Majority)
+        };
+        let others = || peers.prompt().filter(|answer| !is_small(answer.lead_of(own)));
+        let offsets = || others().map(PeerTime::latest_offset_ms);
+        let theirs = offsets().max_by_key(|offset| (support(*offset), *offset)).unwrap_or(own);
+        let is_outvoted = support(theirs) > peers.agreeing_with(own) + 1;
+        if is_outvoted {
+            self.trust(theirs, Witness::Majority);
+        }
+        let reference_ms = match self.witness {
+            Witness::Majority => self.reference_ms,
+            Witness::None | Witness::Own => offsets().fold(self.reference_ms, i64::max),
+        };
+        Dissent {
+            ahead_ms: own.saturating_sub(theirs),
+            brokers: others().count(),
+            stamping: Stamping { reference_ms, is_outvoted },
+        }
+    }
+
+    /// Takes an operator's word for the wall clock, unless other brokers contradict it. Returns whether a pause has ended.
+    pub(crate) fn resume(&mut self, sample: ClockSample) -> Result<bool, ExpiryPause> {
+        match self.pause(sample) {
+            None => Ok(false),
+            Some(pause @ ExpiryPause::Differs { .. }) => Err(pause),
+            Some(ExpiryPause::Unconfirmed | ExpiryPause::Jumped { .. }) => {
+                self.trust(sample.offset_ms(), Witness::Own);
+                Ok(true)
+            }
+        }
+    }
+
+    const fn trust(&mut self, offset_ms: i64, witness: Witness) {
+        self.reference_ms = offset_ms;
+        self.witness = witness;
+        self.downtime_ms_max = None;
+        self.wait = None;
+    }
+
+    fn jump_ms(&self, sample: ClockSample) -> i64 {
+        sample.offset_ms().saturating_sub(self.reference_ms)
+    }
+}

@@ -1,0 +1,276 @@
+use super::ExpiryPause::{Differs, Jumped, Unconfirmed};
+use super::*;
+
+const START_MS: i64 = 1_800_000_000_000;
+const HOUR: i64 = 3_600_000;
+const MONTH: i64 = 30 * 24 * HOUR;
+
+/// A broker whose wall clock is `error_ms` ahead of the true time.
+struct Broker {
+    trust: ClockTrust,
+    true_ms: i64,
+    started_ms: i64,
+    error_ms: i64,
+}
+
+impl Broker {
+    fn start(error_ms: i64) -> Self {
+        let first =
+            ClockSample { now: Monotonic::ZERO, wall: TimestampMs::new(START_MS + error_ms) };
+        Self { trust: ClockTrust::new(first), true_ms: START_MS, started_ms: START_MS, error_ms }
+    }
+
+    fn single() -> Self {
+        let mut broker = Self::start(0);
+        broker.find_no_peer();
+        broker
+    }
+
+    fn confirmed() -> Self {
+        let mut broker = Self::start(0);
+        broker.compare(&[0, 0], 0);
+        broker
+    }
+
+    fn sample(&self) -> ClockSample {
+        let now = Monotonic::from_ms((self.true_ms - self.started_ms).unsigned_abs());
+        ClockSample { now, wall: TimestampMs::new(self.true_ms + self.error_ms) }
+    }
+
+    fn pause(&self) -> Option<ExpiryPause> {
+        self.trust.pause(self.sample())
+    }
+
+    /// How far a stamp is ahead of the true time.
+    fn stamp_error_ms(&self) -> i64 {
+        self.trust.stamping().stamp(self.sample()).get() - self.true_ms
+    }
+
+    fn pass(&mut self, ms: i64) {
+        self.true_ms += ms;
+        self.trust.observe(self.sample());
+    }
+
+    fn set_clock(&mut self, error_ms: i64) {
+        self.error_ms = error_ms;
+        self.pass(0);
+    }
+
+    /// Compares the clock with brokers whose clocks have these errors.
+    fn compare(&mut self, errors_ms: &[i64], silent: usize) {
+        let now = self.sample().now;
+        let answer = |error_ms: &i64| {
+            let time = TimestampMs::new(self.true_ms + error_ms);
+            PeerTime { sent: now, received: now, time }
+        };
+        let answers = errors_ms.iter().map(answer).collect();
+        self.trust.compared(&PeerTimes { answers, silent, is_alone: false }, self.sample());
+    }
+
+    fn find_no_peer(&mut self) {
+        self.trust.compared(&PeerTimes { is_alone: true, ..PeerTimes::default() }, self.sample());
+    }
+
+    /// Restarts a single broker.
+    fn restart(&mut self, downtime_ms: i64, error_ms: i64) {
+        let stored = self.trust.stored(self.sample());
+        self.true_ms += downtime_ms;
+        self.started_ms = self.true_ms;
+        self.error_ms = error_ms;
+        self.trust.restore(&stored, self.sample());
+        self.find_no_peer();
+    }
+}
+
+#[test]
+fn first_comparison_decides_pause_and_stamps() {
+    let check = |own, peers: &[i64], silent| {
+        let mut broker = Broker::start(own);
+        assert_eq!(broker.pause(), Some(Unconfirmed));
+        broker.compare(peers, silent);
+        (broker.pause(), broker.stamp_error_ms())
+    };
+    let differs = |ahead_ms, brokers| Some(Differs { ahead_ms, brokers });
+    assert_eq!(check(0, &[0, 4_000], 0), (None, 0));
+    assert_eq!(check(0, &[0], 1), (None, 0));
+    assert_eq!(check(0, &[0, MONTH], 0), (None, 0), "one wrong clock pauses only its broker");
+    assert_eq!(check(0, &[0, 0, MONTH, MONTH], 0), (None, 0));
+    assert_eq!(check(MONTH, &[0, 0], 0), (differs(MONTH, 2), 0));
+    assert_eq!(check(-MONTH, &[0, 0], 0), (differs(-MONTH, 2), 0));
+    assert_eq!(check(MONTH, &[MONTH, 0, 0, 0], 0), (differs(MONTH, 3), 0));
+    assert_eq!(check(MONTH, &[], 2), (Some(Unconfirmed), MONTH));
+    assert_eq!(check(MONTH, &[], 0), (Some(Unconfirmed), MONTH), "the others are fenced");
+    assert_eq!(check(MONTH, &[MONTH], 3), (Some(Unconfirmed), MONTH), "two of five");
+    // Of two clocks, the later clock stamps.
+    assert_eq!(check(-MONTH, &[0], 0), (differs(-MONTH, 1), 0));
+    assert_eq!(check(0, &[-MONTH], 0), (differs(MONTH, 1), 0));
+}
+
+#[test]
+fn jump_pauses_before_it_is_observed() {
+    for ahead_ms in [6_000, MONTH, -MONTH] {
+        let mut broker = Broker::confirmed();
+        broker.error_ms = ahead_ms;
+        assert_eq!(broker.pause(), Some(Jumped { ahead_ms }));
+        assert_eq!(broker.stamp_error_ms(), ahead_ms.max(0));
+    }
+}
+
+#[test]
+fn pause_ends_as_soon_as_the_brokers_agree() {
+    let mut broker = Broker::confirmed();
+    broker.set_clock(MONTH);
+    broker.compare(&[0, 0], 0);
+    assert_eq!(broker.stamp_error_ms(), 0);
+    // All machines were paused, and have corrected their clocks.
+    broker.compare(&[MONTH, 0], 0);
+    assert_eq!((broker.pause(), broker.stamp_error_ms()), (None, MONTH));
+}
+
+#[test]
+fn two_brokers_pause_and_stamp_the_agreed_time() {
+    for (own, other) in [(MONTH, 0), (-MONTH, 0), (0, MONTH), (0, -MONTH)] {
+        let mut broker = Broker::confirmed();
+        broker.set_clock(own);
+        broker.compare(&[other], 0);
+        assert_eq!(broker.pause(), Some(Differs { ahead_ms: own - other, brokers: 1 }));
+        assert_eq!(broker.stamp_error_ms(), 0);
+        broker.compare(&[], 1);
+        assert_eq!(broker.pause().is_some(), own != 0, "only a jump outlasts the other broker");
+    }
+}
+
+#[test]
+fn neither_time_nor_operator_overrules_other_brokers() {
+    let mut broker = Broker::start(MONTH);
+    broker.compare(&[0, 0], 0);
+    broker.pass(48 * HOUR);
+    let differs = Differs { ahead_ms: MONTH, brokers: 2 };
+    assert_eq!(broker.trust.resume(broker.sample()), Err(differs));
+    broker.compare(&[], 2);
+    assert_eq!(broker.pause(), Some(Jumped { ahead_ms: MONTH }));
+}
+
+#[test]
+fn round_trip_is_no_difference_of_clocks() {
+    let [sent, received] = [10_000, 11_500].map(Monotonic::from_ms);
+    let difference = |theirs| {
+        let answer = PeerTime { sent, received, time: TimestampMs::new(theirs) };
+        answer.difference(received, TimestampMs::new(11_500)).as_millis()
+    };
+    assert_eq!([4_000, 10_000, 11_500, 18_500].map(difference), [6_000, 0, 0, 7_000]);
+}
+
+#[test]
+fn answer_across_a_suspension_confirms_nothing() {
+    let mut broker = Broker::start(-HOUR);
+    broker.pass(2 * HOUR);
+    let time = TimestampMs::new(START_MS);
+    let answers = vec![PeerTime { sent: Monotonic::ZERO, received: broker.sample().now, time }];
+    broker.trust.compared(&PeerTimes { answers, ..PeerTimes::default() }, broker.sample());
+    assert_eq!(broker.pause(), Some(Unconfirmed));
+}
+
+#[test]
+fn single_broker_resumes_by_return_time_or_command() {
+    let ends: [fn(&mut Broker); 3] = [
+        |broker| broker.set_clock(0),
+        |broker| broker.pass(HOUR),
+        |broker| assert_eq!(broker.trust.resume(broker.sample()), Ok(true)),
+    ];
+    for (end, ahead_ms) in ends.into_iter().flat_map(|end| [(end, MONTH), (end, -MONTH)]) {
+        let mut broker = Broker::single();
+        broker.set_clock(ahead_ms);
+        broker.pass(23 * HOUR);
+        broker.find_no_peer();
+        assert_eq!(broker.pause(), Some(Jumped { ahead_ms }));
+        end(&mut broker);
+        assert_eq!((broker.pause(), broker.stamp_error_ms()), (None, broker.error_ms));
+        assert_eq!(broker.trust.resume(broker.sample()), Ok(false));
+    }
+}
+
+#[test]
+fn another_jump_begins_the_wait_again() {
+    let mut broker = Broker::single();
+    broker.set_clock(HOUR);
+    broker.pass(23 * HOUR);
+    broker.error_ms = MONTH;
+    broker.pass(2 * HOUR);
+    assert_eq!(broker.pause(), Some(Jumped { ahead_ms: MONTH }));
+}
+
+#[test]
+fn suspension_long_stop_and_drift_are_no_jumps() {
+    let mut broker = Broker::single();
+    broker.pass(MONTH);
+    assert_eq!(broker.pause(), None);
+    broker.restart(12 * MONTH, 0);
+    for _ in 0..2_000 {
+        assert_eq!(broker.pause(), None);
+        broker.error_ms += 5;
+        broker.pass(10_000);
+    }
+}
+
+#[test]
+fn small_steps_add_up_to_a_jump() {
+    let mut broker = Broker::single();
+    for _ in 0..3 {
+        broker.error_ms += 2_000;
+        broker.pass(500);
+    }
+    assert!(matches!(broker.pause(), Some(Jumped { .. })));
+}
+
+#[test]
+fn restart_continues_the_pause() {
+    for ahead_ms in [MONTH, -MONTH] {
+        let mut broker = Broker::single();
+        broker.set_clock(ahead_ms);
+        for _ in 0..2 {
+            broker.pass(11 * HOUR);
+            broker.restart(HOUR, ahead_ms);
+            assert!(matches!(broker.pause(), Some(Jumped { .. })));
+        }
+        broker.pass(2 * HOUR);
+        assert_eq!(broker.pause(), None);
+    }
+}
+
+#[test]
+fn clock_may_be_corrected_during_or_after_a_restart() {
+    for ahead_ms in [MONTH, -MONTH] {
+        for at_start in [0, ahead_ms] {
+            let mut broker = Broker::single();
+            broker.set_clock(ahead_ms);
+            broker.restart(HOUR, at_start);
+            broker.set_clock(0);
+            assert_eq!((broker.pause(), broker.stamp_error_ms()), (None, 0));
+            broker.set_clock(HOUR);
+            assert_eq!(broker.pause(), Some(Jumped { ahead_ms: HOUR }));
+        }
+    }
+}
+
+#[test]
+fn start_before_the_last_stop_is_a_jump() {
+    let mut broker = Broker::single();
+    broker.restart(HOUR, -MONTH);
+    assert_eq!(broker.pause(), Some(Jumped { ahead_ms: HOUR - MONTH }));
+    assert_eq!(broker.stamp_error_ms(), -HOUR, "only the downtime is unknown");
+}
+
+#[test]
+fn state_is_stored_after_changes_and_rarely_otherwise() {
+    let is_stored = |change: fn(&mut Broker)| {
+        let mut broker = Broker::single();
+        let before = broker.trust.stored(broker.sample());
+        change(&mut broker);
+        before.is_outdated_by(&broker.trust.stored(broker.sample()))
+    };
+    assert!(!is_stored(|broker| broker.pass(HOUR / 7)));
+    assert!(is_stored(|broker| broker.pass(HOUR / 6)));
+    assert!(!is_stored(|broker| broker.set_clock(3_000)));
+    assert!(is_stored(|broker| broker.set_clock(6_000)));
+}

@@ -1,0 +1,122 @@
+//! The clock of a running broker: the machine's clock, held against [`ClockTrust`] at each use.
+
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::TimestampMs;
+
+use crate::clock::{Clock, Monotonic};
+use crate::clock_trust::{ClockSample, ClockTrust, ExpiryPause, PeerTimes, Stamping, StoredClock};
+
+/// A thread that was stopped for longer between its readings of the two clocks reads them again.
+const SAMPLE_MAX: Duration = Duration::from_millis(100);
+
+/// A clock that withholds its [expiry time](Clock::expiry_time) while it may be wrong. It begins with a pause.
+#[derive(Debug)]
+pub struct GuardedClock {
+    machine: Arc<dyn Clock>,
+    /// The state is consistent even after a panic, because no step leaves it half changed.
+    trust: Mutex<ClockTrust>,
+    /// A copy of the state's [`Stamping`], so that appends take no lock.
+    reference_ms: AtomicI64,
+    is_outvoted: AtomicBool,
+}
+
+impl GuardedClock {
+    pub fn new(machine: Arc<dyn Clock>) -> Self {
+        let trust = ClockTrust::new(sample(&*machine));
+        let Stamping { reference_ms, is_outvoted } = trust.stamping();
+        Self {
+            machine,
+            trust: Mutex::new(trust),
+            reference_ms: AtomicI64::new(reference_ms),
+            is_outvoted: AtomicBool::new(is_outvoted),
+        }
+    }
+
+    /// Why nothing expires by age at this moment.
+    pub fn pause(&self) -> Option<ExpiryPause> {
+        self.trust.locked().pause(sample(&*self.machine))
+    }
+
+    /// Continues from the state that an earlier process has stored.
+    pub fn restore(&self, stored: &StoredClock) {
+        self.step(|trust, sample| trust.restore(stored, sample));
+    }
+
+    /// Lets time pass, and returns the state for the next process. Call this regularly.
+    pub fn observe(&self) -> StoredClock {
+        self.step(|trust, sample| {
+            trust.observe(sample);
+            trust.stored(sample)
+        })
+    }
+
+    /// Whether these answers confirm the clock, whatever the silent brokers would answer.
+    pub fn is_confirmed_by(&self, peers: &PeerTimes) -> bool {
+        peers.confirm(sample(&*self.machine))
+    }
+
+    /// Takes the result of a comparison that has just ended.
+    pub fn compared(&self, peers: &PeerTimes) {
+        self.step(|trust, sample| trust.compared(peers, sample));
+    }
+
+    /// Takes an operator's word that the clock is right. Returns whether a pause has ended, or the pause that goes on.
+    pub fn resume(&self) -> Result<bool, ExpiryPause> {
+        self.step(ClockTrust::resume)
+    }
+
+    fn step<T>(&self, change: impl FnOnce(&mut ClockTrust, ClockSample) -> T) -> T {
+        let mut trust = self.trust.locked();
+        let result = change(&mut trust, sample(&*self.machine));
+        let Stamping { reference_ms, is_outvoted } = trust.stamping();
+        self.reference_ms.store(reference_ms, Ordering::Release);
+        self.is_outvoted.store(is_outvoted, Ordering::Release);
+        result
+    }
+}
+
+impl Clock for GuardedClock {
+    fn now(&self) -> Monotonic {
+        self.machine.now()
+    }
+
+    fn wall(&self) -> TimestampMs {
+        self.machine.wall()
+    }
+
+    fn stamp(&self) -> TimestampMs {
+        if planted(Defect::StampByOwnClock) {
+            return self.machine.wall();
+        }
+        let is_outvoted = self.is_outvoted.load(Ordering::Acquire);
+        let reference_ms = self.reference_ms.load(Ordering::Acquire);
+        // A stop of the thread between the readings looks like a jump back, for which the reference counts.
+        let wall = self.machine.wall();
+        let now = self.machine.now();
+        Stamping { reference_ms, is_outvoted }.stamp(ClockSample { now, wall })
+    }
+
+    fn expiry_time(&self) -> Option<TimestampMs> {
+        if planted(Defect::ExpireByOwnClock) {
+            return Some(self.machine.wall());
+        }
+        let trust = self.trust.locked();
+        let sample = sample(&*self.machine);
+        trust.pause(sample).is_none().then_some(sample.wall)
+    }
+}
+
+fn sample(clock: &dyn Clock) -> ClockSample {
+    loop {
+        let now = clock.now();
+        let wall = clock.wall();
+        if clock.now().since(now) <= SAMPLE_MAX {
+            return ClockSample { now, wall };
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Drives the broker's [`GuardedClock`]: compares it with the other brokers, reports its pauses, and stores its state.
+
+mod file;
+
+use std::mem::discriminant;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::BrokerId;
+use thalweg_storage::LogDir;
+use tokio::sync::Notify;
+
+use self::file::ClockFile;
+use crate::base::{
+    CLOCK_DIFFERENCE_MAX, Clock, ExpiryPause, GuardedClock, Monotonic, PeerTime, Readiness,
+    run_blocking,
+};
+use crate::cluster::{ControllerService, read_clocks};
+use crate::metrics::HealthMetrics;
+
+/// The interval of the comparisons.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The time in which a jump is noticed, and the interval of the comparisons during a pause.
+const TICK: Duration = Duration::from_millis(500);
+
+/// The time for the other brokers to confirm the clock after a start. An earlier pause is not reported.
+const START_MAX: Duration = Duration::from_secs(30);
+
+/// The time for which an answer of the controller counts. An idle broker gets an answer every 10 s.
+const CONTROLLER_TIME_KEPT: Duration = Duration::from_secs(15);
+
+/// The pause after a failed write of the state.
+const STORE_AGAIN: Duration = Duration::from_mins(1);
+
+/// The part of the readiness.
+const CLOCK: &str = "clock";
+
+pub(super) struct ClockWatchOptions {
+    pub(super) broker: BrokerId,
+    pub(super) clock: Arc<GuardedClock>,
+    pub(super) service: Arc<ControllerService>,
+    /// The first log directory.
+    pub(super) dir: Arc<LogDir>,
+    pub(super) readiness: Readiness,
+    pub(super) metrics: Arc<HealthMetrics>,
+}
+
+pub(super) struct ClockWatch {
+    options: ClockWatchOptions,
+    file: ClockFile,
+    is_unsaved: Notify,
+    /// The last answer to a report of the usage. A controller of 0.3.0 tells its time in no other way.
+    controller_time: Mutex<Option<(BrokerId, PeerTime)>>,
+    differs_from_controller: AtomicBool,
+}
+
+impl ClockWatch {
+    /// Continues from the stored state. Blocks on the disk.
+    pub(super) fn open(options: ClockWatchOptions) -> Self {
+        let file = ClockFile::open(Arc::clone(&options.dir));
+        if let Some(stored) = file.stored() {
+            options.clock.restore(&stored);
+        }
+        Self {
+            options,
+            file,
+            is_unsaved: Notify::new(),
+            controller_time: Mutex::default(),
+            differs_from_controller: AtomicBool::new(false),
+        }
+    }
+
+    /// Takes the time of the controller, and shows the difference.
+    pub(super) fn controller_answered(&self, controller: BrokerId, time: PeerTime) {
+        let ClockWatchOptions { clock, metrics, .. } = &self.options;
+        let difference = time.difference(clock.now(), clock.wall());
+        metrics.clock_difference.set(difference);
+        *self.controller_time.locked() = Some((controller, time));
+        let differs = difference >= CLOCK_DIFFERENCE_MAX;
+        if !self.differs_from_controller.swap(differs, Ordering::Relaxed) && differs {
+            tracing::warn!(
+                "the clock differs by {} s from that of the controller, broker {controller}; synchronise the clocks with NTP",
+                difference.as_secs()
+            );
+        }
+    }
+
+    /// Asks the other brokers for their time. Takes at most a second.
+    pub(super) async fn compare(&self) {
+        let ClockWatchOptions { clock, service, .. } = &self.options;
+        let known = *self.controller_time.locked();
+        let known = known.filter(|(_, it)| clock.now().since(it.received) < CONTROLLER_TIME_KEPT);
+        clock.compared(&read_clocks(service, known, |peers| clock.is_confirmed_by(peers)).await);
+    }
+
+    /// Stores the state if it has changed. Returns false after an error. Blocks on the disk.
+    pub(super) fn save(&self) -> bool {
+        let saved = self.file.update(|| self.options.clock.observe());
+        saved
+            .inspect_err(|error| tracing::warn!(%error, "the state of the clock is not stored"))
+            .is_ok()
+    }
+
+    /// Runs as long as the broker. A disk that hangs does not hold up the comparisons.
+    pub(super) async fn run(self: Arc<Self>) {
+        tokio::join!(self.watch(), Arc::clone(&self).keep_saved());
+    }
+
+    async fn watch(&self) {
+        let clock = &self.options.clock;
+        let started = clock.now();
+        let mut compared = Monotonic::ZERO;
+        let mut shown = None;
+        loop {
+            let is_starting = clock.now().since(started) < START_MAX;
+            let pause = clock.pause().filter(|it| !is_starting || *it != ExpiryPause::Unconfirmed);
+            self.show(pause, shown);
+            shown = pause;
+            tokio::time::sleep(TICK).await;
+            if self.file.is_outdated_by(&clock.observe()) {
+                self.is_unsaved.notify_one();
+            }
+            if clock.pause().is_some() || clock.now().since(compared) >= INTERVAL {
+                compared = clock.now();
+                self.compare().await;
+            }
+        }
+    }
+
+    async fn keep_saved(self: Arc<Self>) {
+        loop {
+            self.is_unsaved.notified().await;
+            let this = Arc::clone(&self);
+            if !run_blocking(move || this.save()).await {
+                tokio::time::sleep(STORE_AGAIN).await;
+            }
+        }
+    }
+
+    /// Logs only a change of the pause's cause.
+    fn show(&self, pause: Option<ExpiryPause>, before: Option<ExpiryPause>) {
+        let ClockWatchOptions { broker, readiness, metrics, .. } = &self.options;
+        let is_news = pause.as_ref().map(discriminant) != before.as_ref().map(discriminant);
+        metrics.expiry_paused.set(u8::from(pause.is_some()));
+        let Some(pause) = pause else {
+            if is_news {
+                tracing::info!("the clock is trusted again: expiry by age continues");
+                readiness.ready(CLOCK);
+            }
+            return;
+        };
+        let problem = format!("{pause}, so nothing expires by age");
+        if is_news {
+            tracing::warn!("{problem}; {}", remedy(pause, *broker));
+        }
+        readiness.limited(CLOCK, problem);
+    }
+}
+
+fn remedy(pause: ExpiryPause, broker: BrokerId) -> String {
+    match pause {
+        ExpiryPause::Differs { .. } => "synchronise the clocks with NTP".to_owned(),
+        ExpiryPause::Unconfirmed | ExpiryPause::Jumped { .. } => format!(
+            "expiry continues when other brokers confirm the clock, or after 24 hours. Correct the clock; if it is right, \
+             run `thalweg cluster resume-expiry {broker}`"
+        ),
+    }
+}

@@ -1,0 +1,14 @@
+//! Wrong wall clocks. Each broker runs the product's `GuardedClock`; `watch` compares the clocks, and `checks` knows the true
+//! time.
+//!
+//! | invariant | checked for |
+//! |---|---|
+//! | No record is deleted by age before it has been in the log for `retention.ms` of true time. | tiered topics in all histories; the topics of `scripted` |
+//! | Once the clocks are right, every record expires. | `scripted` |
+
+mod checks;
+mod scripted;
+mod watch;
+
+pub use checks::TrueAges;
+pub use watch::ClockWatch;
