@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use fastrand::Rng;
 use thalweg_broker::cluster::{ControllerRequest, TopicChange};
 use thalweg_protocol::{BrokerId, Offset};
 
@@ -41,15 +42,28 @@ impl World {
         {
             return true;
         }
-        let process = self.machines[index].process.as_ref();
-        let replicas = process.and_then(|process| process.replicas.as_ref()).unwrap();
+        self.delete_in_led_logs(index, |rng, end| Offset::new(rng.i64(0..=end.get())))
+    }
+
+    /// Deletes all records that the checks do not need from the logs that this machine leads.
+    pub fn delete_all_records(&mut self, index: usize) -> bool {
+        self.delete_in_led_logs(index, |_, end| end)
+    }
+
+    /// `choose_start` gets the highest possible log start.
+    fn delete_in_led_logs(
+        &mut self,
+        index: usize,
+        choose_start: fn(&mut Rng, Offset) -> Offset,
+    ) -> bool {
+        let Some(replicas) = self.machines[index].replicas() else { return false };
         let mut deleted = false;
         for partition in replicas.table.online() {
             if self.is_kept_for_queue(partition.at()) || self.is_kept_for_mirror(partition.at()) {
                 continue;
             }
             let end = self.deletable_end(partition.at()).unwrap_or(partition.high_watermark());
-            let before = Offset::new(self.rng.i64(0..=end.get()));
+            let before = choose_start(&mut self.rng, end);
             if partition.settings().tiering.is_some() || partition.head().is_some() {
                 deleted |= self.delete_tiered(index, &partition, before);
                 continue;

@@ -1,4 +1,4 @@
-//! All brokers crash at once, and one disk loses records that it had synced.
+//! All brokers crash at once: while one disk loses records that it had synced, or just after a deletion.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::Crash;
 
+use crate::client::Role;
 use crate::faults::Fault;
 use crate::machine::{Machine, broker_of};
 use crate::messages::Node;
@@ -16,11 +17,19 @@ use crate::world::World;
 
 /// How the processes end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+pub enum End {
     Kill,
     PowerLoss,
     /// The logs are closed, but no leadership is handed over.
     Close,
+}
+
+/// The next step of [`Fault::CrashAfterRetention`]. Each attempt to inject the fault takes one step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RetentionStep {
+    PauseProducers,
+    Delete,
+    Crash,
 }
 
 /// The fault of the disk.
@@ -34,13 +43,21 @@ pub enum Damage {
     TornTail,
     /// The last segment ends after an earlier batch.
     LostBatches,
+    /// The file of a segment before the last segment is gone.
+    LostSegment,
     /// The disk is a copy that was taken since the broker's last start, so it has the right mark.
     RecentCopy,
 }
 
 impl Damage {
-    pub const ALL: [Self; 5] =
-        [Self::FlippedBit, Self::RaisedEpoch, Self::TornTail, Self::LostBatches, Self::RecentCopy];
+    pub const ALL: [Self; 6] = [
+        Self::FlippedBit,
+        Self::RaisedEpoch,
+        Self::TornTail,
+        Self::LostBatches,
+        Self::LostSegment,
+        Self::RecentCopy,
+    ];
 }
 
 impl World {
@@ -65,7 +82,7 @@ impl World {
             (None, damage) => (index, damage),
         };
         self.count_fault(Fault::DamagedDisk, index);
-        let end = self.rng.choice([End::Kill, End::Kill, End::PowerLoss, End::Close]).unwrap();
+        let end = self.choose_end();
         // No disk can shorten a file behind an intact page cache. The brokers survive even that, unless it leaves no trace
         // and the other logs come too late for the comparison.
         let is_hidden = end == End::Kill && damage == Damage::LostBatches;
@@ -111,7 +128,42 @@ impl World {
         !self.machines.iter().any(|it| it.is_damaged)
     }
 
-    fn end(&mut self, index: usize, end: End, downtime: Duration) {
+    /// Empties the logs as far as the checks allow, and then ends all brokers. No disk is damaged.
+    pub fn crash_after_retention(&mut self, index: usize) -> bool {
+        let step = self.retention_step;
+        self.retention_step = match step {
+            RetentionStep::PauseProducers => {
+                for client in &mut self.clients {
+                    if let Role::Producer(producer) = &mut client.role {
+                        producer.pause_until(self.now + Duration::from_secs(1));
+                    }
+                }
+                RetentionStep::Delete
+            }
+            RetentionStep::Delete => {
+                for machine in 0..self.machines.len() {
+                    self.delete_all_records(machine);
+                }
+                RetentionStep::Crash
+            }
+            RetentionStep::Crash => {
+                self.count_fault(Fault::CrashAfterRetention, index);
+                let end = self.rng.choice([End::Kill, End::PowerLoss]).unwrap();
+                for machine in 0..self.machines.len() {
+                    let downtime = Duration::from_millis(self.rng.u64(..500));
+                    self.end(machine, end, downtime);
+                }
+                RetentionStep::PauseProducers
+            }
+        };
+        step == RetentionStep::Crash
+    }
+
+    pub fn choose_end(&mut self) -> End {
+        self.rng.choice([End::Kill, End::Kill, End::PowerLoss, End::Close]).unwrap()
+    }
+
+    pub fn end(&mut self, index: usize, end: End, downtime: Duration) {
         if end == End::PowerLoss {
             let crash = Crash::seeded(self.rng.u64(..));
             return self.lose_power(index, crash, downtime);
@@ -125,7 +177,13 @@ impl World {
     /// Damages one of the last batches of a log. Recovery verifies the batches from the offset `checked_from` on.
     fn damage_log(&mut self, index: usize, at: TopicPartition, damage: Damage, checked_from: i64) {
         let disk = self.machines[index].disk.clone();
-        let Some((path, bytes)) = segments(&disk, at).pop() else { return };
+        let mut segments = segments(&disk, at);
+        let Some((path, bytes)) = segments.pop() else { return };
+        if damage == Damage::LostSegment {
+            let Some((earlier, _)) = self.rng.choice(segments) else { return };
+            self.remove_file(index, &earlier);
+            return self.totals.count_damage(damage);
+        }
         let mut batches = batches(&bytes);
         let epoch = |start: usize| bytes.get(start + EPOCH.start..start + EPOCH.end);
         if damage == Damage::RaisedEpoch {

@@ -41,6 +41,10 @@ pub enum Fault {
     DamagedDisk,
     /// A bit flips in a committed batch of a running broker, and the scrub finds the damage.
     DamagedBatch,
+    /// A broker stops, and returns without a segment or another file.
+    LostFile,
+    /// Producers pause, all their records are deleted, and all brokers crash.
+    CrashAfterRetention,
     /// The wall clock jumps.
     ClockJump,
     /// An operator moves the leadership of a partition.
@@ -66,7 +70,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 30] = [
         Self::Kill,
         Self::PowerLoss,
         Self::PowerLossInSync,
@@ -84,6 +88,8 @@ impl Fault {
         Self::OldDisk,
         Self::DamagedDisk,
         Self::DamagedBatch,
+        Self::LostFile,
+        Self::CrashAfterRetention,
         Self::ClockJump,
         Self::Move,
         Self::Deletion,
@@ -113,6 +119,7 @@ impl Fault {
         use Fault::{Durability, LostController, ReplacedController, ReplicationFactor};
         matches!(self, Durability | ReplicationFactor | LostController | ReplacedController)
             || matches!(self, Self::BlockedDisk | Self::DamagedDisk | Self::DamagedBatch)
+            || matches!(self, Self::LostFile | Self::CrashAfterRetention)
     }
 }
 

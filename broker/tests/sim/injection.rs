@@ -48,6 +48,8 @@ impl World {
             Fault::OldDisk => return self.restore_old_disk(index),
             Fault::DamagedDisk => return self.crash_all(index),
             Fault::DamagedBatch => self.damage_batch(index),
+            Fault::LostFile => return self.lose_file(index),
+            Fault::CrashAfterRetention => return self.crash_after_retention(index),
             Fault::ClockJump => self.move_clock(index),
             Fault::Move => return self.move_leadership(),
             Fault::Deletion => self.delete_records(index),

@@ -33,6 +33,7 @@ mod history;
 mod injection;
 mod invariants;
 mod lagging;
+mod lost_files;
 mod machine;
 mod messages;
 mod mirrors;

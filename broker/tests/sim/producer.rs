@@ -113,6 +113,11 @@ impl Producer {
         self.workload.may_lose
     }
 
+    /// Creates no records before this time.
+    pub fn pause_until(&mut self, time: Duration) {
+        self.next = self.next.max(time);
+    }
+
     pub fn is_done(&self) -> bool {
         self.batches.is_empty()
     }

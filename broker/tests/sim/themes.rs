@@ -53,7 +53,8 @@ const ALTERATIONS: [Fault; 9] = [
 ];
 
 /// Deletions of records, and the failures of disks between them.
-const DELETIONS: [Fault; 8] = [
+const DELETIONS: [Fault; 9] = [
+    Fault::CrashAfterRetention,
     Fault::Deletion,
     Fault::Deletion,
     Fault::Deletion,
@@ -64,8 +65,10 @@ const DELETIONS: [Fault; 8] = [
     Fault::PowerLossInSync,
 ];
 
-/// Damaged batches, and the faults that interrupt their repair.
-const REPAIRS: [Fault; 8] = [
+/// Damaged batches and lost files, and the faults that interrupt their repair.
+const REPAIRS: [Fault; 10] = [
+    Fault::LostFile,
+    Fault::LostFile,
     Fault::DamagedBatch,
     Fault::DamagedBatch,
     Fault::DamagedBatch,
@@ -104,7 +107,7 @@ pub enum Theme {
     Controllers,
     /// Disks fill up, lose folders, and are replaced with blank disks or older copies.
     LostDisks,
-    /// Committed batches are damaged and repaired in place, while brokers stop and leaders change.
+    /// Committed batches are damaged or their files lost, and repaired, while brokers stop and leaders change.
     Repairs,
 }
 

@@ -13,6 +13,7 @@ use thalweg_storage::fs::sim::Crash;
 
 use crate::broker::{Process, ProcessContext, Replicas};
 use crate::client::{Client, Role};
+use crate::crashes::RetentionStep;
 use crate::faults::{Fault, Plan};
 use crate::history::History;
 use crate::invariants::{CheckResult, Invariants};
@@ -104,6 +105,7 @@ pub struct World {
     pub is_disturbed: bool,
     /// The last damage of a disk left no trace, although the page cache survived. No fault follows until it has healed.
     pub hides_loss: bool,
+    pub retention_step: RetentionStep,
     pub plan: Plan,
     /// `None` in a history without moves.
     pub moves: Option<MovePlan>,
@@ -191,6 +193,7 @@ impl World {
             may_lose,
             is_disturbed: false,
             hides_loss: false,
+            retention_step: RetentionStep::PauseProducers,
             plan: Plan::default(),
             moves,
             stalls: Stalls::new(),

@@ -8,6 +8,7 @@
 //! one thread. `shrink-below-minimum` loses no record, and blocks writes only while the controller
 //! is down.
 
+mod deletions;
 mod guarantees;
 mod moves;
 mod planted;
