@@ -2,6 +2,8 @@
 
 use std::panic::resume_unwind;
 
+use tokio::runtime::{Handle, RuntimeFlavor};
+
 /// Runs `work` on a blocking thread instead of an async worker. Propagates a panic to the caller.
 pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work).await {
@@ -12,6 +14,15 @@ pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + '
             resume_unwind(failed.try_into_panic().unwrap_or_else(|cancelled| Box::new(cancelled)))
         }
     }
+}
+
+/// Runs `work` on this thread, which may be an async worker. Another thread takes over the worker's other tasks.
+pub fn block_here<T>(work: impl FnOnce() -> T) -> T {
+    let flavor = Handle::try_current().map(|runtime| runtime.runtime_flavor());
+    if matches!(flavor, Ok(RuntimeFlavor::MultiThread)) {
+        return tokio::task::block_in_place(work);
+    }
+    work()
 }
 
 #[cfg(test)]

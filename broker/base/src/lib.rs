@@ -27,7 +27,7 @@ mod tasks;
 pub mod transport;
 mod units;
 
-pub use blocking::run_blocking;
+pub use blocking::{block_here, run_blocking};
 pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
 pub use clock_trust::{CLOCK_DIFFERENCE_MAX, ExpiryPause, PeerTime, PeerTimes, StoredClock};
 pub use future_set::FutureSet;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::native::Purpose;
+use thalweg_storage::fs::Resource;
 use thalweg_tls::Stream;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -43,7 +44,11 @@ pub(super) async fn accept(socket: TcpListener, listener: Arc<ListenerContext>) 
         match accepted {
             Ok((stream, address)) => take(stream, address, &listener),
             Err(error) => {
-                tracing::warn!(%error, "cannot accept a connection; trying again");
+                let lacking = Resource::of_descriptor_error(&error);
+                let reason = lacking.map_or_else(|| error.to_string(), |it| it.to_string());
+                if listener.log_limiter.is_new(&reason, listener.clock.now()) {
+                    tracing::warn!("cannot accept a connection, and keeps trying: {reason}");
+                }
                 tokio::time::sleep(ACCEPT_RETRY).await;
             }
         }

@@ -124,7 +124,9 @@ impl Broker {
             tracing::warn!("{warning}");
         }
         let cache = tiering::open_store(&listening)?;
-        let dirs = open_directories(fs, &listening.config)?;
+        let (fs, open_files) = listening.with_patience(fs);
+        let fs = &fs;
+        let dirs = open_directories(fs, &listening.config, open_files)?;
         security::restrict_folders(&listening.config);
         let joining = Joining { fs, listening: &listening, directories: &dirs, links: &links };
         let (membership, stored) = joining.join()?;

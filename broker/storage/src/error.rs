@@ -23,7 +23,7 @@ pub enum LogError {
         source: io::Error,
     },
     /// The file system is full. Deleting records or adding space helps; nothing is broken.
-    #[error("cannot {action} {}: storage full; free space or delete records", path.display())]
+    #[error("cannot {action} {}: storage full; free space or delete records, and check the inodes (`df -i`)", path.display())]
     StorageFull { action: &'static str, path: PathBuf },
     /// The log directory accepts no changes at the moment.
     #[error(transparent)]

@@ -2,7 +2,8 @@
 //!
 //! Owns the descriptors and maps of segments, with one [`Slot`] for each file. A slot reopens its file when it is used
 //! again, so callers do not notice. A *pinned* slot, whose file has unsynced bytes, is never closed: only the
-//! descriptor that wrote the bytes is certain to report a failure to write them back.
+//! descriptor that wrote the bytes is certain to report a failure to write them back. Writers sync their
+//! files while [more slots are pinned](OpenFiles::has_too_many_pinned) than the limit allows.
 //! Invariants: a slot's lock is taken before the table's, never after; an entry of the LRU order is valid only while
 //! the slot has the same key.
 
@@ -13,7 +14,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 use thalweg_foundation::MutexExt;
@@ -44,6 +45,8 @@ pub struct OpenFiles {
     /// moved when it would be evicted, so a use needs no lock.
     /// The order contains only hints, so a panic can do no worse than delay an eviction.
     order: Mutex<BTreeMap<u64, Weak<Slot>>>,
+    /// The number of slots with at least one pin.
+    pinned: AtomicUsize,
     opened: AtomicU64,
     evicted: AtomicU64,
     passed: AtomicU64,
@@ -78,6 +81,7 @@ impl OpenFiles {
             slots_max: slots_max.max(1),
             clock: AtomicU64::new(0),
             order: Mutex::new(BTreeMap::new()),
+            pinned: AtomicUsize::new(0),
             opened: AtomicU64::new(0),
             evicted: AtomicU64::new(0),
             passed: AtomicU64::new(0),
@@ -92,6 +96,16 @@ impl OpenFiles {
             evicted_total: self.evicted.load(Ordering::Relaxed),
             passed_total: self.passed.load(Ordering::Relaxed),
         }
+    }
+
+    /// Whether the files with unsynced bytes alone exceed the limit. A single atomic load.
+    pub fn has_too_many_pinned(&self) -> bool {
+        self.pinned.load(Ordering::Relaxed) > self.slots_max
+    }
+
+    /// Closes some files that are not pinned, for a process that has run out of descriptors.
+    pub fn close_some(&self) {
+        self.evict_down_to(0);
     }
 
     /// A slot for an existing file, which is not opened yet. `map_bytes` is the size of the map that [`Slot::map`]
@@ -125,9 +139,16 @@ impl OpenFiles {
 
     /// Closes the least recently used slots until the limit is respected.
     fn make_room(&self) {
+        if self.evict_down_to(self.slots_max) > self.slots_max {
+            self.passed.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns the number of slots that stay open.
+    fn evict_down_to(&self, open_max: usize) -> usize {
         let mut busy = Vec::new();
         for _ in 0..TRIES_MAX {
-            let Some((place, slot)) = self.take_oldest(busy.len()) else { break };
+            let Some((place, slot)) = self.take_oldest(busy.len(), open_max) else { break };
             match slot.upgrade().map(|slot| slot.try_evict(place)) {
                 Some(Eviction::Closed) => {
                     self.evicted.fetch_add(1, Ordering::Relaxed);
@@ -139,14 +160,12 @@ impl OpenFiles {
         }
         let mut order = self.order.locked();
         order.extend(busy);
-        if order.len() > self.slots_max {
-            self.passed.fetch_add(1, Ordering::Relaxed);
-        }
+        order.len()
     }
 
-    /// The least recently used slot, if the table exceeds its limit with `taken` more slots.
-    fn take_oldest(&self, taken: usize) -> Option<(u64, Weak<Slot>)> {
+    /// The least recently used slot, if the table exceeds `open_max` with `taken` more slots.
+    fn take_oldest(&self, taken: usize, open_max: usize) -> Option<(u64, Weak<Slot>)> {
         let mut order = self.order.locked();
-        if order.len() + taken > self.slots_max { order.pop_first() } else { None }
+        if order.len() + taken > open_max { order.pop_first() } else { None }
     }
 }

@@ -33,6 +33,7 @@ mod registry;
 mod remote_reads;
 mod restart;
 mod scrub;
+mod shortages;
 mod strays;
 mod tiering;
 mod topics;

@@ -6,9 +6,10 @@ use std::sync::atomic::Ordering;
 use std::sync::{MutexGuard, TryLockError};
 use std::time::Duration;
 
-use thalweg_base::Operation;
+use thalweg_base::{Operation, block_here};
 use thalweg_protocol::LeaderEpoch;
 use thalweg_storage::Log;
+use thalweg_storage::fs::Waiter;
 
 use super::partition::Partition;
 use crate::error::PartitionError;
@@ -16,7 +17,8 @@ use crate::error::PartitionError;
 /// The pause between two attempts to lock the log for a new role.
 const LOCK_RETRY: Duration = Duration::from_micros(100);
 
-/// The locked log; `None` once it is closed. Checks the invariants of a changed log before it is unlocked.
+/// The locked log; `None` once it is closed. Checks the invariants of a changed log before it is unlocked, and
+/// syncs the log if too many files are unsynced.
 #[derive(Debug)]
 pub(crate) struct LockedLog<'a> {
     log: MutexGuard<'a, Option<Log>>,
@@ -47,8 +49,13 @@ impl<'a> LockedLog<'a> {
 impl Drop for LockedLog<'_> {
     fn drop(&mut self) {
         // A panic poisons the lock, which takes the partition offline, too.
-        if !std::thread::panicking() {
-            drop(self.check());
+        if std::thread::panicking() || self.check().is_err() {
+            return;
+        }
+        let reader = self.partition.reader();
+        if reader.exceeds_open_files() && self.log.is_some() {
+            // A failure takes the directory offline, and the flusher reports it to the waiting requests.
+            drop(block_here(|| reader.sync()));
         }
     }
 }
@@ -56,8 +63,10 @@ impl Drop for LockedLog<'_> {
 impl Partition {
     pub(crate) fn lock_log(&self) -> Result<LockedLog<'_>, PartitionError> {
         let operation = self.directory.begin_change();
-        let log = self.log.lock().map_err(|_| self.poisoned())?;
-        LockedLog::new(self, log, operation)
+        // The holder may wait for the descriptors of connections, which close only while their tasks run.
+        let is_waiting = self.dir().fs().waiter().is_some_and(Waiter::is_waiting);
+        let log = if is_waiting { block_here(|| self.log.lock()) } else { self.log.lock() };
+        LockedLog::new(self, log.map_err(|_| self.poisoned())?, operation)
     }
 
     /// Locks the log for a new role. If its disk hangs, fails instead of waiting, so that the replicas on other disks get

@@ -103,6 +103,8 @@ impl Assignment {
                 Ok((log, _)) if keeps_records || log.log_end() == log.local_start() => {
                     return Ok(log);
                 }
+                // The log is not damaged, and opens once there are space and inodes.
+                Err(error) if error.is_full() => return Err(error),
                 // No other broker has these records, and the operator has not given them up.
                 Err(error) if wanted.is_only_copy && !wanted.topic.internal => return Err(error),
                 opened => {

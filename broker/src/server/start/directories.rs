@@ -43,12 +43,12 @@ impl DirectoryWorkers {
 pub(super) fn open_directories(
     fs: &Arc<dyn FileSystem>,
     config: &BrokerConfig,
+    open_files: Arc<OpenFiles>,
 ) -> Result<Vec<Arc<LogDir>>, StartError> {
     // Check all directories first, so that a start with Kafka's settings leaves no trace in any of them.
     if let Some(dir) = config.data_dirs.iter().find(|dir| is_kafkas(&**fs, dir)) {
         return Err(StartError::KafkasDirectory(dir.clone()));
     }
-    let open_files = OpenFiles::new(log_files_max(config));
     let free_bytes_min = config.storage.free_bytes_min.bytes();
     let options = LogDirOptions {
         free_bytes_min,

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_storage::OpenFiles;
+use thalweg_storage::fs::{FileSystem, PatientFileSystem};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::SetOnce;
@@ -23,6 +25,7 @@ use crate::metrics::Metrics;
 use crate::server::capacity::connection_slots::ConnectionSlots;
 use crate::server::capacity::limits::Limits;
 use crate::server::capacity::log_rate_limiter::LogRateLimiter;
+use crate::server::capacity::shortages::ShortageWaiter;
 use crate::server::client_gate::ClientGate;
 use crate::server::listener::{SURPLUS_MAX, accept};
 use crate::server::listener_context::{ClientService, ListenerContext};
@@ -112,6 +115,21 @@ impl Listening {
             config,
         };
         Ok((listening, listeners))
+    }
+
+    /// Makes the calls of `fs` wait for descriptors. Returns the table of the open log files, too.
+    pub(super) fn with_patience(
+        &self,
+        fs: &Arc<dyn FileSystem>,
+    ) -> (Arc<dyn FileSystem>, Arc<OpenFiles>) {
+        let open_files = OpenFiles::new(log_files_max(&self.config));
+        let waiter = ShortageWaiter::new(
+            Arc::clone(&open_files),
+            self.readiness.clone(),
+            Arc::clone(&self.clock),
+            self.stop.clone(),
+        );
+        (Arc::new(PatientFileSystem::new(Arc::clone(fs), Arc::new(waiter))), open_files)
     }
 
     pub(super) fn accept(&self, listeners: Vec<TcpListener>, contexts: Vec<ListenerContext>) {

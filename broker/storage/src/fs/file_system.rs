@@ -10,12 +10,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::resource::Waiter;
+
 /// The size and free space of a file system, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Space {
     pub total: u64,
     /// The space available to this process.
     pub free: u64,
+    /// The number of files and folders that can still be created; `None` if the file system does not count them.
+    pub free_inodes: Option<u64>,
 }
 
 /// Files and folders by path. Changes of names are on stable storage only after [`FileSystem::sync_folder`].
@@ -66,6 +70,11 @@ pub trait FileSystem: Debug + Send + Sync + 'static {
     /// Locks a file against other processes until the guard is dropped. Creates it if necessary. Fails with
     /// [`io::ErrorKind::WouldBlock`] if another process holds the lock.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;
+
+    /// `None` if calls fail at once for lack of a resource.
+    fn waiter(&self) -> Option<&dyn Waiter> {
+        None
+    }
 }
 
 /// An open file. All reads and writes have explicit positions.
@@ -175,7 +184,7 @@ pub(super) fn too_large(path: &Path, bytes_max: usize) -> io::Error {
     )
 }
 
-/// Whether the file system, or our quota of it, has no space left.
+/// Whether the file system, or our quota of it, has no space or no inodes left.
 pub(crate) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

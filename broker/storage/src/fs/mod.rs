@@ -8,7 +8,9 @@ mod aligned;
 mod file_system;
 mod mmap;
 mod os;
+mod patient;
 mod resident;
+mod resource;
 mod salvaging;
 #[cfg(any(test, feature = "testing"))]
 pub mod sim;
@@ -18,7 +20,9 @@ pub(crate) use aligned::{AlignedBuffer, BLOCK_BYTES};
 pub(crate) use file_system::is_full;
 pub use file_system::{File, FileSystem, Map, Space};
 pub use os::OsFileSystem;
+pub use patient::PatientFileSystem;
 pub(crate) use resident::{Resident, would_block};
+pub use resource::{Resource, Waiter};
 pub(crate) use salvaging::{Salvaging, is_unreadable};
 
 #[cfg(test)]

@@ -93,6 +93,7 @@ impl FileSystem for OsFileSystem {
         Ok(Space {
             total: found.f_blocks.saturating_mul(found.f_frsize),
             free: found.f_bavail.saturating_mul(found.f_frsize),
+            free_inodes: (found.f_files > 0).then_some(found.f_favail),
         })
     }
 

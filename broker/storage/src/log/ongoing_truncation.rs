@@ -118,7 +118,8 @@ impl<'a> OngoingTruncation<'a> {
             let shared = &self.log.shared;
             // At most the old end: only there the producers that are still known are the right ones.
             let log_start = self.plan.end.min(self.old_end);
-            shared.dir.write_log_starts([(shared.partition, log_start)])?;
+            let write = || shared.dir.write_log_starts([(shared.partition, log_start)]);
+            shared.dir.waiting_for_inodes(write)?;
         }
         Ok(())
     }

@@ -11,7 +11,11 @@ use super::last_stop::distrust_page_cache;
 use super::open::LogDir;
 use super::shortage::SpaceShortage;
 use super::state::{DirState, FULL, MARKED, OFFLINE};
-use crate::fs::{Space, is_full};
+use crate::fs::{Resource, Space, is_full};
+use crate::state::checkpoint::CheckpointError;
+
+/// Writes resume with this many free inodes: a segment, its two indexes and a checkpoint.
+const FREE_INODES_MIN: u64 = 4;
 
 impl LogDir {
     pub fn state(&self) -> DirState {
@@ -149,6 +153,32 @@ impl LogDir {
         }
     }
 
+    /// Runs a write of an operation that has no way back. If it finds no inode, waits for inodes.
+    pub(crate) fn waiting_for_inodes(
+        &self,
+        mut write: impl FnMut() -> Result<(), CheckpointError>,
+    ) -> Result<(), CheckpointError> {
+        let is_full =
+            |written: &Result<(), _>| written.as_ref().is_err_and(CheckpointError::is_full);
+        let mut written = write();
+        if is_full(&written)
+            && self.lacks_inodes()
+            && let Some(waiter) = self.fs.waiter()
+        {
+            waiter.wait(Resource::Inodes, &self.path, &mut || {
+                let had_inodes = !self.lacks_inodes();
+                written = write();
+                had_inodes || !is_full(&written)
+            });
+        }
+        written
+    }
+
+    fn lacks_inodes(&self) -> bool {
+        let free = self.fs.space(&self.path).ok().and_then(|space| space.free_inodes);
+        free.is_some_and(|free| free < FREE_INODES_MIN)
+    }
+
     /// The bytes that a write [with the reserve](Self::with_reserve) can use now.
     pub(crate) fn usable_bytes(&self) -> u64 {
         self.free_bytes() + self.reserve.held_bytes()
@@ -160,7 +190,10 @@ impl LogDir {
 
     pub(super) fn set_full(&self, free: u64) {
         let (free_min, resume) = (self.options.free_bytes_min, self.resume_bytes());
-        self.gate.change(&DirState::ReadOnly(SpaceShortage { free, free_min, resume }));
+        let lacks_inodes = self.lacks_inodes();
+        let free = if lacks_inodes { self.free_bytes() } else { free };
+        let shortage = SpaceShortage { free, free_min, resume, lacks_inodes };
+        self.gate.change(&DirState::ReadOnly(shortage));
     }
 
     /// The size and free space of the disk at the last [check](Self::check_space); `None` if that failed. Never waits for the
@@ -189,7 +222,7 @@ impl LogDir {
         self.free_bytes_left.store(left, Ordering::Relaxed);
         match self.gate.state() {
             DirState::Online if free >= self.options.free_bytes_min => {}
-            DirState::ReadOnly(_) if free > self.resume_bytes() => {
+            DirState::ReadOnly(_) if free > self.resume_bytes() && !self.lacks_inodes() => {
                 self.reserve.fill(&*self.fs);
                 self.refused_bytes.store(0, Ordering::Relaxed);
                 self.gate.change(&DirState::Online);

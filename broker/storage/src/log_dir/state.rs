@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     Online   -> ReadOnly: less than the minimum is free or would be after a write, or a write found the disk full
-//!     ReadOnly -> Online: more than 1.1 x the minimum is free
+//!     ReadOnly -> Online: more than 1.1 x the minimum is free, and there are inodes
 //!     Online, ReadOnly -> Offline: a sync, write or read failed; until the process ends
 //! ```
 

@@ -131,13 +131,18 @@ impl Slot {
     /// Keeps the file open until [`unpin`](Self::unpin) was called as often. Call this before unsynced bytes are
     /// written.
     pub fn pin(&self) {
-        self.pins.fetch_add(1, Ordering::AcqRel);
+        if self.pins.fetch_add(1, Ordering::AcqRel) == 0 {
+            self.table.pinned.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Removes one pin. Call this after everything written under it was synced.
     pub fn unpin(&self) {
         let before = self.pins.fetch_sub(1, Ordering::AcqRel);
         assert!(before > 0, "a slot was unpinned more often than pinned");
+        if before == 1 {
+            self.table.pinned.fetch_sub(1, Ordering::Relaxed);
+        }
     }
 
     pub fn is_pinned(&self) -> bool {
@@ -241,6 +246,9 @@ impl fmt::Debug for Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
+        if self.is_pinned() {
+            self.table.pinned.fetch_sub(1, Ordering::Relaxed);
+        }
         let state = self.state.get_mut().unwrap_or_else(PoisonError::into_inner);
         if let Some(place) = state.place.take() {
             self.table.order.locked().remove(&place);

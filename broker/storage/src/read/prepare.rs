@@ -41,6 +41,8 @@ impl LogReader {
         if reserves && slot.file()?.preallocate(RESERVE_FIRST_BYTES).is_ok() {
             reserved = RESERVE_FIRST_BYTES;
         }
+        // The file has no bytes to sync, and a quiet log may not need it for days.
+        slot.unpin();
         Ok(Some(PreparedFile { slot, reserved }))
     }
 }

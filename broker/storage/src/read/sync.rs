@@ -136,6 +136,13 @@ impl LogReader {
         }
     }
 
+    /// Whether this log keeps a file open for unsynced bytes, although such files exceed the limit of open files. Its writer
+    /// has to sync it then.
+    pub fn exceeds_open_files(&self) -> bool {
+        self.dir().open_files().has_too_many_pinned()
+            && self.shared.segments.load().as_slice().iter().rev().any(|segment| segment.is_dirty())
+    }
+
     /// Whether a sync would have anything to do.
     pub fn is_dirty(&self) -> bool {
         self.recovery_point() < self.log_end()

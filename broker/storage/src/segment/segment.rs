@@ -102,6 +102,8 @@ impl Segment {
         let PreparedFile { slot, reserved } = prepared;
         slot.rename(&FileName::new(base_offset, FileKind::Log).path(&partition_dir.path))?;
         slot.remap(to_usize(map_bytes)?);
+        // The new file counts as dirty until its first sync.
+        slot.pin();
         let segment = Self::around(partition_dir, base_offset, slot, map_bytes, Extent::of_new());
         Ok(Self { reserved: ReservedBlocks::new(reserved), ..segment })
     }

@@ -1,5 +1,6 @@
 //! The simulated disk, and methods to plan its faults. `operations.rs` makes it a file system.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -98,6 +99,17 @@ impl SimDisk {
     /// file.
     pub fn refuse_length(&self) {
         self.state().plan.refuses_next_length = true;
+    }
+
+    /// Makes every call that needs a descriptor fail for lack of descriptors, and succeed when it is repeated.
+    pub fn refuse_each_open_once(&self) {
+        self.state().plan.refused_opens = Some(BTreeSet::new());
+    }
+
+    /// Sets how many more files and folders can be created; `None` for unlimited. Removals free no inode, as if another
+    /// program took it at once.
+    pub fn set_free_inodes(&self, inodes: Option<u64>) {
+        self.state().plan.free_inodes = inodes;
     }
 
     /// Makes files unmappable from now on, as on some network file systems.

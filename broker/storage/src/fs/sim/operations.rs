@@ -28,10 +28,12 @@ impl SimDisk {
 impl FileSystem for SimDisk {
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let mut state = self.running()?;
+        state.meet_open(path)?;
         let (parent, name) = state.place(path)?;
         if state.folder(parent, path)?.live().contains_key(name) {
             return Err(error(io::ErrorKind::AlreadyExists, path));
         }
+        state.take_inode()?;
         let content = Content::default();
         let node = state.add(Node::File { content, opened: 0 });
         state.folder_mut(parent, path)?.add(name, node);
@@ -40,6 +42,7 @@ impl FileSystem for SimDisk {
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let mut state = self.running()?;
+        state.meet_open(path)?;
         let node = state.find(path)?;
         state.content(node)?;
         Ok(self.opened(state, node))
@@ -47,6 +50,7 @@ impl FileSystem for SimDisk {
 
     fn read_small(&self, path: &Path, bytes_max: usize) -> io::Result<Vec<u8>> {
         let mut state = self.running()?;
+        state.meet_open(path)?;
         let node = state.find(path)?;
         let bytes = state.content(node)?.live();
         if bytes.len() > bytes_max {
@@ -100,6 +104,7 @@ impl FileSystem for SimDisk {
             if let Some(node) = found {
                 at = node;
             } else {
+                state.take_inode()?;
                 let node = state.add(Node::Folder(Folder::default()));
                 state.folder_mut(at, path)?.add(name, node);
                 at = node;
@@ -111,6 +116,7 @@ impl FileSystem for SimDisk {
 
     fn remove_folder(&self, path: &Path) -> io::Result<()> {
         let mut state = self.running()?;
+        state.meet_open(path)?;
         let (parent, name) = state.place(path)?;
         let node = state.find(path)?;
         state.folder(node, path)?;
@@ -131,6 +137,7 @@ impl FileSystem for SimDisk {
 
     fn list(&self, path: &Path) -> io::Result<Vec<PathBuf>> {
         let mut state = self.running()?;
+        state.meet_open(path)?;
         if state.plan.failing_lists > 0 {
             state.plan.failing_lists -= 1;
             state.stats.lists_failed += 1;
@@ -147,6 +154,7 @@ impl FileSystem for SimDisk {
 
     fn sync_folder(&self, path: &Path) -> io::Result<()> {
         let mut state = self.running()?;
+        state.meet_open(path)?;
         let node = state.find(path)?;
         state.folder(node, path)?;
         if !state.meet_sync()? {
@@ -163,7 +171,7 @@ impl FileSystem for SimDisk {
         state.find(path)?;
         let total = state.capacity.unwrap_or(CAPACITY_BYTES);
         let used = state.capacity.map_or(0, |_| state.used());
-        Ok(Space { total, free: total.saturating_sub(used) })
+        Ok(Space { total, free: total.saturating_sub(used), free_inodes: state.plan.free_inodes })
     }
 
     fn page_cache_id(&self, _path: &Path) -> Option<String> {

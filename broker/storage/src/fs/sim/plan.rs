@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::folder::NodeId;
@@ -20,6 +21,10 @@ pub(super) struct Plan {
     pub(super) failing_removals: u64,
     pub(super) refuses_next_length: bool,
     pub(super) cannot_map: bool,
+    /// While every open fails once: the paths whose last open has failed.
+    pub(super) refused_opens: Option<BTreeSet<PathBuf>>,
+    /// The number of files and folders that can still be created. Removals do not raise it.
+    pub(super) free_inodes: Option<u64>,
     /// Bytes of files that cannot be read.
     pub(super) unreadable: Vec<(NodeId, Range<usize>)>,
     pub(super) during_sync: Option<Hook>,

@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use fastrand::Rng;
+use rustix::io::Errno;
 
 use super::content::{Content, count};
 use super::folder::{Folder, NodeId};
@@ -186,6 +187,30 @@ impl State {
                 *opened = 0;
             }
         }
+    }
+
+    /// Fails if the open of `path` is planned to get no descriptor.
+    pub(super) fn meet_open(&mut self, path: &Path) -> io::Result<()> {
+        let Some(refused) = &mut self.plan.refused_opens else { return Ok(()) };
+        if refused.remove(path) {
+            return Ok(());
+        }
+        refused.insert(path.to_owned());
+        self.stats.opens_refused += 1;
+        let is_of_system = self.stats.opens_refused.is_multiple_of(2);
+        Err(if is_of_system { Errno::NFILE } else { Errno::MFILE }.into())
+    }
+
+    pub(super) fn take_inode(&mut self) -> io::Result<()> {
+        match &mut self.plan.free_inodes {
+            Some(0) => {
+                self.stats.inodes_refused += 1;
+                return Err(io::ErrorKind::StorageFull.into());
+            }
+            Some(free) => *free -= 1,
+            None => {}
+        }
+        Ok(())
     }
 
     /// Counts a sync and returns whether it succeeds. Takes the disk down if that was planned.

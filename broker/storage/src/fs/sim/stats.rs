@@ -57,5 +57,9 @@ counters! {
     lists_failed,
     /// Planned failures of deletions.
     removals_failed,
+    /// Opens that got no descriptor.
+    opens_refused,
+    /// Creations of files and folders that got no inode.
+    inodes_refused,
     bits_flipped,
 }
