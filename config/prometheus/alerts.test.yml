@@ -200,6 +200,33 @@ tests:
               summary: 'Log directory /data of one takes no writes: its disk is full.'
               description: 'Writes are refused with a retriable error; reads go on.'
 
+  - name: ThalwegMetadataLost is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_metadata_lost{job="thalweg",instance="one"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegMetadataLost
+        exp_alerts: []
+
+  - name: ThalwegMetadataLost rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_metadata_lost{job="thalweg",instance="one"}'
+        values: '1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegMetadataLost
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'The metadata of one has lost changes.'
+              description: 'Retention and compaction are off until the settings are checked.'
+
   - name: ThalwegDiskLow is silent
     interval: 1m
     input_series:

@@ -62,6 +62,14 @@ groups:
           summary: 'Log directory {{ $labels.directory }} of {{ $labels.instance }} takes no writes: its disk is full.'
           description: 'Writes are refused with a retriable error; reads go on.'
 
+      - alert: ThalwegMetadataLost
+        expr: 'thalweg_metadata_lost == 1'
+        labels:
+          severity: page
+        annotations:
+          summary: 'The metadata of {{ $labels.instance }} has lost changes.'
+          description: 'Retention and compaction are off until the settings are checked.'
+
       - alert: ThalwegDiskLow
         expr: '(thalweg_log_directory_free_bytes - thalweg_log_directory_free_min_bytes) / thalweg_log_directory_size_bytes < 0.1'
         for: 5m

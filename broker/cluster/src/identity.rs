@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, ClusterId};
 
+use crate::log::metadata_log::REPUBLISH;
 use crate::metadata::image::{Broker, Image};
 
 /// Why a broker must not start: metadata, disks and configuration contradict each other.
@@ -13,7 +14,7 @@ use crate::metadata::image::{Broker, Image};
 pub enum IdentityError {
     /// The disks belong to a cluster whose metadata is missing.
     #[error(
-        "a log directory belongs to cluster {cluster}, but there is no metadata in the first log directory: mount the disk that holds the folder `metadata`, or name its directory first in `data_dirs`; if the disk is lost and other brokers of the cluster run, start with `--join` and the address of one of them; if `thalweg backup restore` was interrupted, empty the folder and repeat that command"
+        "a log directory belongs to cluster {cluster}, but there is no metadata in the first log directory: mount the disk that holds the folder `metadata`, or name its directory first in `data_dirs`; if the disk is lost and other brokers of the cluster run, start with `--join` and the address of one of them; if `thalweg backup restore` was interrupted, empty the folder and repeat that command; otherwise restore `metadata` from a copy, even an older copy. {REPUBLISH}"
     )]
     MetadataMissing {
         /// The cluster of the disks.

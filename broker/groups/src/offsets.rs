@@ -327,6 +327,9 @@ impl Groups {
 
     /// Deletes the offsets of deleted topics.
     pub(crate) fn expire_topics(&mut self, context: &GroupContext<'_>) {
+        if context.topics.may_be_incomplete() {
+            return;
+        }
         let there = |topic: &TopicId| context.topics.with_id(*topic).is_some();
         self.absent.retain(|topic, _| self.offset_topics.contains_key(topic) && !there(topic));
         for topic in self.offset_topics.keys().filter(|topic| !there(topic)) {

@@ -102,6 +102,11 @@ pub trait Topics: Sync {
     /// Whether the topic was deleted. One that is only missing may be newer than this broker's metadata.
     fn was_deleted(&self, id: TopicId) -> bool;
 
+    /// Whether the metadata has lost changes, so that a missing topic may return with a newer copy of the metadata.
+    fn may_be_incomplete(&self) -> bool {
+        false
+    }
+
     /// Whether only copiers write to the topic.
     fn is_mirror(&self, _: TopicId) -> bool {
         false

@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 
 use thalweg_protocol::{BrokerId, LeaderEpoch, TopicPartition};
+use thalweg_storage::SyncedMetadata;
 
 /// A partition on other brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,8 +15,13 @@ pub struct Elsewhere {
     pub epoch: LeaderEpoch,
 }
 
-/// Finds the leader of a partition in this broker's metadata.
+/// This broker's metadata, as far as the table needs it.
 pub trait Placement: Debug + Send + Sync + 'static {
-    /// `None` if there is no such partition.
+    /// Finds the leader of a partition; `None` if there is no such partition.
     fn find(&self, at: TopicPartition) -> Option<Elsewhere>;
+
+    /// How far the metadata is on stable storage; `None` if it is not stored.
+    fn synced(&self) -> Option<SyncedMetadata> {
+        None
+    }
 }

@@ -106,6 +106,16 @@ impl Settings {
             log,
         }
     }
+
+    /// Switches retention and compaction off.
+    pub fn keep_all_records(&mut self) {
+        self.log.retention_ms = None;
+        self.log.retention_bytes = None;
+        self.log.compaction = None;
+        if let Some(tiering) = &mut self.tiering {
+            tiering.retention = RetentionLimits { ms: None, bytes: None };
+        }
+    }
 }
 
 /// The limits for the whole log. A mirror has none: its copier follows the log start of the source.

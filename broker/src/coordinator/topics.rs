@@ -39,6 +39,10 @@ impl Topics for ImageTopics {
         self.image.topic(id).is_none() && self.image.was_deleted(id)
     }
 
+    fn may_be_incomplete(&self) -> bool {
+        self.table.has_lost_metadata()
+    }
+
     fn is_mirror(&self, id: TopicId) -> bool {
         self.image.topic(id).is_some_and(|topic| topic.is_mirror())
     }

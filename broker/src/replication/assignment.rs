@@ -28,6 +28,7 @@ use thalweg_protocol::{
 use thalweg_storage::{JournalLimits, Log, LogDir, RecoveryReport};
 
 use self::changes::Changes;
+use self::lost_frames::log_lost_records;
 use self::moved::MovedFolders;
 use self::plan::{Local, Plan, Wanted};
 use self::strays::{restore_metadata, restore_stray};
@@ -259,7 +260,13 @@ impl Assignment {
                     self.take_role(wanted);
                 }
                 Err(reason) if self.gives_up(wanted) => self.give_up(wanted, &reason),
-                Err(reason) => self.offline(wanted, reason),
+                Err(reason) => {
+                    // A recovery may need a new file, which it gets once there are space and inodes.
+                    if self.directory(wanted.directory).is_some_and(|it| it.dir().is_full()) {
+                        self.pending.insert(wanted.at);
+                    }
+                    self.offline(wanted, reason);
+                }
             }
         }
     }
@@ -434,7 +441,11 @@ impl Assignment {
             config.max_message_bytes =
                 config.max_message_bytes.max(TopicConfig::default().max_message_bytes);
         }
-        Settings::new(&self.options.config, &config)
+        let mut settings = Settings::new(&self.options.config, &config);
+        if self.options.table.has_lost_metadata() && !topic.internal {
+            settings.keep_all_records();
+        }
+        settings
     }
 
     fn offline(&mut self, wanted: &Wanted, reason: String) {
@@ -458,6 +469,7 @@ impl Assignment {
         if !was_clean && is_sole && wanted.entry.leader == self.options.broker {
             self.options.metrics.broker.unclean_starts.increment(1);
         }
+        log_lost_records(wanted, directory.dir(), report);
         if report.has_corrected_epochs {
             tracing::warn!(
                 partition = wanted.name(),

@@ -1,6 +1,7 @@
 //! Finds the leaders of partitions that this broker does not hold, in its metadata.
 
 use thalweg_protocol::TopicPartition;
+use thalweg_storage::SyncedMetadata;
 
 use crate::cluster::MetadataHandle;
 use crate::partition::{Elsewhere, Placement};
@@ -14,5 +15,12 @@ impl Placement for MetadataPlacement {
         let (topic, entry) = (image.topic(at.topic)?, image.partition(at)?);
         let name = format!("{}:{}", topic.name, at.partition);
         Some(Elsewhere { name, leader: entry.leader, epoch: entry.leader_epoch })
+    }
+
+    /// An image is published only after the sync of its last entry.
+    fn synced(&self) -> Option<SyncedMetadata> {
+        let image = self.0.image();
+        let brokers = u32::try_from(image.brokers().len()).unwrap_or(u32::MAX);
+        Some(SyncedMetadata { index: image.index().get(), brokers })
     }
 }

@@ -13,6 +13,7 @@ mod health;
 mod http;
 mod join;
 mod listening;
+mod lost_metadata;
 mod marks;
 mod parts;
 mod recovery;

@@ -67,8 +67,9 @@ pub use log::{
     Repetition, RetentionLimits, RetentionState, SegmentAge, Truncation, expired, truncate_logs,
 };
 pub use log_dir::{
-    DirRefusal, DirState, FolderError, FoundFolders, Identity, LastStop, LogDir, LogDirOptions,
-    LoweredPoints, OpenDirError, Owner, RecoveryMark, SegmentAppend, SpaceShortage,
+    DirRefusal, DirState, FolderError, FoundFolders, Identity, LOST_METADATA_FILE, LastStop,
+    LogDir, LogDirOptions, LoweredPoints, OpenDirError, Owner, RecoveryMark, SegmentAppend,
+    SpaceShortage, SyncedMetadata,
 };
 pub use open_files::{OpenFileCounts, OpenFiles, Slot};
 pub use producer::{

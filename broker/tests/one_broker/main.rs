@@ -24,6 +24,7 @@ mod large_batches;
 mod limits;
 mod log_dirs;
 mod lost_groups;
+mod lost_metadata;
 mod metrics;
 mod mirrors;
 mod produce;

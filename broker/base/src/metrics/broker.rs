@@ -71,6 +71,8 @@ pub struct BrokerMetrics {
     pub metadata_queue: Gauge,
     /// Defaults for topics in which the configurations of the brokers differ.
     pub differing_defaults: Gauge,
+    /// 1 while the file `metadata.lost` exists.
+    pub metadata_lost: Gauge,
     /// Metadata entries that were skipped because they did not fit.
     pub metadata_misfits: Counter,
     /// Running and waiting reads from disk.
@@ -169,6 +171,7 @@ impl BrokerMetrics {
             open_files: registry.gauge(names::OPEN_FILES, &[]),
             metadata_queue: registry.gauge(names::METADATA_QUEUE, &[]),
             differing_defaults: registry.gauge(names::DEFAULTS_DIFFERING, &[]),
+            metadata_lost: registry.gauge(names::METADATA_LOST, &[]),
             metadata_misfits: registry.counter(names::METADATA_MISFITS, &[]),
             cold_reads: registry.gauge(names::COLD_READS, &[]),
             paced_requests: registry.counter(names::PACED_REQUESTS, &[]),

@@ -114,6 +114,8 @@ metrics! {
         "Replicas beyond `metrics.partition_series_max`: their logs count only in the directory's sums.";
     METADATA_QUEUE = Gauge, "thalweg_metadata_queue_requests", Count, [],
         "Changes of the metadata that wait to be made.";
+    METADATA_LOST = Gauge, "thalweg_metadata_lost", Count, [],
+        "1 while retention and compaction are off because the metadata has lost changes.";
     METADATA_MISFITS = Counter, "thalweg_metadata_misfits_total", Count, [],
         "Metadata entries that all brokers have skipped because they did not fit: each one is a defect.";
     DEFAULTS_DIFFERING = Gauge, "thalweg_differing_defaults", Count, [],

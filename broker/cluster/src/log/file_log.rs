@@ -25,11 +25,12 @@ use thalweg_storage::fs::FileSystem;
 
 use self::recent::RecentEntries;
 use super::appended_file::{AppendedFile, position};
+use super::frames::LOG_HEAD_BYTES;
 use super::log_folder::{self, Extension, io, rename_temporary, write_temporary};
 use super::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal, Subscriber,
 };
-use super::stored::{self, Effect, Entry, FORMAT, LOG_HEAD_BYTES};
+use super::stored::{self, Effect, Entry, FORMAT};
 use crate::metadata::entry_id::{EntryId, MetadataIndex, Term};
 use crate::metadata::image::Image;
 use crate::metadata::record::Record;

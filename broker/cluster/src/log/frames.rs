@@ -11,6 +11,9 @@ use thalweg_protocol::codec::{Reader, Writer};
 
 use super::stored_error::StoredError;
 
+/// The bytes before the first frame of the metadata log: magic, format, two zero bytes, base index, CRC-32 of all these.
+pub(crate) const LOG_HEAD_BYTES: usize = 24;
+
 /// Length and CRC-32, before the body of every frame.
 pub(crate) const FRAME_HEAD_BYTES: usize = 8;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_storage::fs::{File, FileSystem};
 
+use super::frames::LOG_HEAD_BYTES;
 use super::metadata_log::MetadataLogError;
-use super::stored::LOG_HEAD_BYTES;
 use crate::metadata::entry_id::MetadataIndex;
 
 /// The number of digits in a file's name.

@@ -1,12 +1,14 @@
 //! The interface of the metadata log: propose, subscribe, take snapshots, and copy it to other brokers.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use thalweg_protocol::TimestampMs;
+use thalweg_storage::LOST_METADATA_FILE;
 
+use super::frames::LOG_HEAD_BYTES;
 use crate::metadata::entry_id::{EntryId, MetadataIndex};
 use crate::metadata::field::variants;
 use crate::metadata::image::Image;
@@ -125,7 +127,7 @@ pub enum MetadataLogError {
         source: io::Error,
     },
     /// The disk is full. Nothing was changed, and the caller may try again.
-    #[error("{}: not enough space for {bytes} bytes of metadata: {source}", path.display())]
+    #[error("{}: not enough space for {bytes} bytes of metadata: {source}; check `df` and the inodes (`df -i`)", path.display())]
     Full {
         path: PathBuf,
         /// The number of bytes that did not fit.
@@ -134,8 +136,9 @@ pub enum MetadataLogError {
     },
     /// Synced bytes are damaged. Nothing was changed.
     #[error(
-        "{}: damaged at byte {position}: {reason}; the metadata is not read past this point and nothing was changed: restore the folder from a copy",
-        path.display()
+        "{}: damaged at byte {position}: {reason}; the metadata is not read past this point and nothing was changed: restore the folder from a copy, even an older copy. {}",
+        path.display(),
+        without_copy(path, *position)
     )]
     Corrupt {
         path: PathBuf,
@@ -159,7 +162,7 @@ pub enum MetadataLogError {
         reason: String,
     },
     /// A required file is missing. Nothing was changed.
-    #[error("{}: missing, but {} is there: the metadata folder is incomplete; restore it from a copy", path.display(), because.display())]
+    #[error("{}: missing, but {} is there: the metadata folder is incomplete; restore it from a copy, even an older copy. {REPUBLISH}", path.display(), because.display())]
     Missing {
         path: PathBuf,
         /// The file that proves that the missing one existed.
@@ -212,6 +215,24 @@ pub enum MetadataLogError {
         "the metadata log has failed, and accepts no entries until the broker restarts: {first}"
     )]
     Failed { first: String },
+}
+
+/// The last resort if no metadata can be read.
+pub(crate) const REPUBLISH: &str = "Without a copy and without other brokers, start with an empty data folder, and publish the records again that `thalweg log dump --records` reads from the old folder";
+
+/// How a broker goes on without a copy of the file at `path`, which is damaged from `position` on.
+fn without_copy(path: &Path, position: u64) -> String {
+    // Damage in a snapshot or in the head of a log has position 0. The first log needs its first entry, too.
+    let is_first_log = path.file_stem().is_some_and(|base| base == "00000000000000000000");
+    let unusable_max = if is_first_log { LOG_HEAD_BYTES as u64 } else { 0 };
+    let Some(data_dir) = path.ancestors().nth(2).filter(|_| position > unusable_max) else {
+        return REPUBLISH.to_owned();
+    };
+    format!(
+        "Without a copy and without other brokers, give up the changes from there on with `touch {}` and `truncate -s {position} {}`: the broker then starts, and deletes no records until you have checked the settings",
+        data_dir.join(LOST_METADATA_FILE).display(),
+        path.display()
+    )
 }
 
 impl MetadataLogError {

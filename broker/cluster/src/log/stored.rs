@@ -8,7 +8,8 @@ use thalweg_protocol::TimestampMs;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 
 use super::frames::{
-    FRAME_HEAD_BYTES, checked, checksum, damaged, frame, read_frame, refuse_damage, with_checksum,
+    FRAME_HEAD_BYTES, LOG_HEAD_BYTES, checked, checksum, damaged, frame, read_frame, refuse_damage,
+    with_checksum,
 };
 use super::metadata_log::Proposal;
 use super::stored_error::StoredError;
@@ -28,9 +29,6 @@ const FORMAT_1: u16 = 1;
 
 const LOG_MAGIC: [u8; 8] = *b"THLWMLOG";
 const SNAPSHOT_MAGIC: [u8; 8] = *b"THLWMSNP";
-
-/// Magic, format, two zero bytes, base index, CRC-32 of all these.
-pub(crate) const LOG_HEAD_BYTES: usize = 24;
 
 /// Index and term: the first bytes after an entry's head, in both formats.
 const ENTRY_PLACE_BYTES: usize = 16;

@@ -6,24 +6,30 @@ use thalweg_storage::checkpoint::CheckpointError;
 
 use crate::disk::directory::Directory;
 use crate::driver::table::Table;
+use crate::placement::Placement;
 
 impl Table {
-    /// Writes the recovery points, log starts and high watermarks of the logs in `directory` if they have changed. After an
+    /// Writes the end of the metadata, and the offsets of the logs in `directory`, if they have changed. After an
     /// error it tries again next time; until then a restart would have to recover more, but would lose nothing.
     pub fn checkpoint(&self, directory: &Directory) {
         let dir = directory.dir();
         if matches!(dir.state(), DirState::Offline { .. }) {
             return;
         }
+        if let Some(synced) = self.placement().and_then(Placement::synced) {
+            report(directory, "the end of the metadata", dir.write_synced_metadata(synced));
+        }
         let held = self.held_by(dir.directory_id());
         // Filter under the checkpoint's lock, under which a deletion removes its rows, too. Otherwise a removed row could be
         // written again. A replica that has violated an invariant keeps its earlier rows, because its offsets may be wrong.
         let living = || held.iter().filter(|it| !it.is_deleted() && it.offline_reason().is_none());
         let marks = || living().map(|partition| partition.reader().recovery_mark());
+        let ends = living().map(|partition| (partition.at(), partition.reader().synced_end()));
         let highs = living().map(|partition| (partition.at(), partition.high_watermark()));
         let starts = living().filter_map(|partition| partition.log_start_row());
         let written = dir
             .write_recovery_points(marks)
+            .and_then(|()| dir.write_synced_ends(ends))
             .and_then(|()| dir.write_log_starts(starts))
             .and_then(|()| dir.write_high_watermarks(highs));
         report(directory, "checkpoint", written);

@@ -90,6 +90,15 @@ impl Table {
         self
     }
 
+    pub(crate) fn placement(&self) -> Option<&dyn Placement> {
+        self.placement.as_deref()
+    }
+
+    /// Whether the metadata has lost changes. Its settings may then be outdated, so nothing is deleted by them.
+    pub fn has_lost_metadata(&self) -> bool {
+        self.directories.iter().any(|directory| directory.dir().has_lost_metadata())
+    }
+
     pub const fn me(&self) -> BrokerId {
         self.me
     }

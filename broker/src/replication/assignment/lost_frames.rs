@@ -4,12 +4,29 @@
 //! leaves out the last electable replica if its log cannot be opened. Such a log stays offline, and
 //! the next start that opens it reports it.
 
-use thalweg_protocol::TopicPartition;
-use thalweg_storage::LogDir;
+use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_storage::{LogDir, RecoveryReport};
 
 use super::Assignment;
 use super::plan::{Local, Wanted};
 use crate::cluster::{DEFAULTS_SINCE, Image};
+
+/// Logs the damaged ranges of a log that was just opened, as far as the journal should have restored them.
+pub(super) fn log_lost_records(wanted: &Wanted, dir: &LogDir, report: &RecoveryReport) {
+    let recovery_point = dir.recovery_point(wanted.at).unwrap_or(Offset::ZERO);
+    let synced_end = dir.synced_end(wanted.at);
+    for range in &report.bad_ranges {
+        if range.from.max(recovery_point) < range.next_good.min(synced_end) {
+            tracing::error!(
+                partition = wanted.name(),
+                from = %range.from,
+                next_good = %range.next_good,
+                "synced records are lost: the journal is damaged, or the segment has lost them. They are copied from other \
+                 replicas if there are any; otherwise readers get an error there, so send them again. Check the disk",
+            );
+        }
+    }
+}
 
 impl Assignment {
     /// The logs in `dir` that could not be opened, but may still be elected.

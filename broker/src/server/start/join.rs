@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use super::error::StartError;
 use super::listening::{Listening, RECOVERING};
+use super::lost_metadata::{last_irreplaceable_entry, record_loss, report_loss};
 use super::marks::{add_marks, keep_marks};
 use super::security::{check_mode, note_opening};
 use super::sockets::endpoints;
@@ -79,12 +80,13 @@ impl Joining<'_> {
     /// Also returns the metadata that was on the disk.
     pub(super) fn join(&self) -> Result<(Membership, Arc<Image>), StartError> {
         let folder = self.metadata_folder();
-        let mut log = FileMetadataLog::open(
+        let mut log = FileMetadataLog::open_synced(
             Arc::clone(self.fs),
             FileMetadataLogOptions {
                 folder: folder.clone(),
                 snapshot_log_bytes: METADATA_SNAPSHOT_BYTES,
             },
+            last_irreplaceable_entry(self.directories),
         )?;
         log.count_misfits(self.listening.metrics.broker.metadata_misfits.clone());
         let image = log.image();
@@ -119,6 +121,8 @@ impl Joining<'_> {
             }
             _ => {}
         }
+        record_loss(self.directories, &image, place)?;
+        report_loss(self.directories, self.listening);
         add_marks(self.directories);
         if !image.is_empty() {
             self.listening.announce(self.links, image.cluster(), broker);

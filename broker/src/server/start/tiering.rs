@@ -64,7 +64,10 @@ impl Parts {
         self.spawn("uploads", upload(options.clone(), surveys.clone()));
         self.spawn("remote retention", retain(options.clone(), surveys));
         self.spawn("catalogs", write_catalogs(options.clone(), written));
-        self.spawn("sweep", sweep_store(options.clone(), to_sweep));
+        // The lost changes may have named objects.
+        if !self.table.has_lost_metadata() {
+            self.spawn("sweep", sweep_store(options.clone(), to_sweep));
+        }
         options.report
     }
 }

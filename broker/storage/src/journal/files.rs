@@ -36,7 +36,7 @@ impl JournalFiles {
         self.dir.join(JOURNAL_FOLDER)
     }
 
-    fn path(&self, number: FileNumber) -> PathBuf {
+    pub(super) fn path(&self, number: FileNumber) -> PathBuf {
         self.folder().join(format!("{:03}.{EXTENSION}", number.0))
     }
 

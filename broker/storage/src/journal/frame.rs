@@ -115,6 +115,12 @@ pub(super) struct FrameHeader {
 }
 
 impl FrameHeader {
+    /// The journal with whose header `bytes` begin.
+    pub(super) fn journal_of(bytes: &[u8]) -> Option<JournalId> {
+        let id = JournalId(u128::from_be_bytes(*bytes.strip_prefix(MAGIC)?.first_chunk()?));
+        Self::decode(bytes, id).map(|_| id)
+    }
+
     /// `None` unless `bytes` begin with a header of the journal `id`.
     pub(super) fn decode(bytes: &[u8], id: JournalId) -> Option<Self> {
         let (covered, crc) = bytes.get(..FRAME_HEADER_BYTES)?.split_last_chunk()?;

@@ -15,8 +15,8 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TopicPartition};
 
 use super::checkpoint::{JOURNAL_CHECKPOINT_FILE, JournalCheckpoint};
-use super::files::JournalFiles;
-use super::frame::{FRAME_HEADER_BYTES, FrameHeader, FrameNumber};
+use super::files::{FileNumber, JournalFiles};
+use super::frame::{FRAME_HEADER_BYTES, FrameHeader, FrameNumber, JournalId};
 use super::limits::JournalLimits;
 use crate::fs::{BLOCK_BYTES, File, FileSystem, Salvaging};
 
@@ -101,10 +101,21 @@ pub(crate) fn scan(
     let missing = synced.find(|frame| !scan.intact.contains(frame));
     scan.report.damage =
         missing.map(|frame| format!("frame {frame} was synced, but is not intact"));
+    if first_journal(files).is_some_and(|id| id != checkpoint.id) {
+        scan.report.damage =
+            Some(format!("{JOURNAL_CHECKPOINT_FILE} and the files belong to different journals"));
+    }
     if planted(Defect::IgnoreJournalDamage) {
         scan.report.damage = None;
     }
     Ok(scan)
+}
+
+/// The journal of the first frame in the first file. Every journal fills that file with zeros before it has a checkpoint.
+fn first_journal(files: &JournalFiles) -> Option<JournalId> {
+    let mut header = [0; FRAME_HEADER_BYTES];
+    files.fs.open(&files.path(FileNumber(0))).ok()?.read_at(0, &mut header).ok()?;
+    FrameHeader::journal_of(&header)
 }
 
 /// Leaves out the files that were filled before the file with the start, so that a start reads only the frames that it needs.

@@ -105,6 +105,7 @@ impl Fixture {
         self.dir = open_dir(disk, files, 0);
         let checkpointed = CheckpointedState {
             recovery_point: offset(recovery_point),
+            synced_end: Offset::ZERO,
             clean: false,
             log_start,
             last_appends: Vec::new(),
@@ -749,6 +750,7 @@ fn start_reads_only_the_end_of_the_log() {
         let recovery_point = if clean { end } else { offset(29_000) };
         let checkpointed = CheckpointedState {
             recovery_point,
+            synced_end: Offset::ZERO,
             clean,
             log_start: offset(0),
             last_appends: Vec::new(),

@@ -1,22 +1,48 @@
-//! The checkpoints that a log directory has of its partitions, and the mark of a clean stop.
+//! The checkpoints that a log directory has of its partitions and of the metadata, and the mark of a clean stop.
 
 use std::io;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 
 use super::clean_mark::{CLEAN_FILE, CLEAN_FORMAT};
-use super::error::DirRefusal;
+use super::error::{DirRefusal, OpenDirError};
+use super::metadata_witness::{
+    SYNCED_METADATA_FILE, SYNCED_METADATA_FORMAT, SyncedMetadata, create_lost_file,
+};
 use super::open::LogDir;
 use super::points::{LoweredPoints, RecoveryMark, SegmentAppend};
 use super::state::{MARKED, OFFLINE};
+use crate::fs::is_full;
 use crate::state::checkpoint::{self, CheckpointError, CheckpointFormat};
 
 impl LogDir {
     /// Everything below this offset was synced when the checkpoint was written; `None` for an unknown partition.
     pub fn recovery_point(&self, partition: TopicPartition) -> Option<Offset> {
         self.recovery_points.get(partition).map(Offset::new)
+    }
+
+    /// Everything below this offset was synced, in the log's own files or in the journal. At least the recovery point.
+    pub fn synced_end(&self, partition: TopicPartition) -> Offset {
+        let recovery_point = self.recovery_point(partition).unwrap_or(Offset::ZERO);
+        // Releases that ignore this file move the recovery point when they use the log, which outdates the row.
+        let row = self.synced_ends.of(partition).into_iter().find(|row| row.0 == recovery_point);
+        row.map_or(recovery_point, |(_, end)| recovery_point.max(Offset::new(end)))
+    }
+
+    /// Writes the synced ends that lie above the stored recovery points, durably if they changed. So a start notices records
+    /// that the journal has lost. As for the recovery points, `ends` must read the current values while it is iterated.
+    pub fn write_synced_ends(
+        &self,
+        ends: impl Iterator<Item = (TopicPartition, Offset)>,
+    ) -> Result<(), CheckpointError> {
+        let rows = ends.map(|(partition, end)| {
+            let recovery_point = self.recovery_point(partition).unwrap_or(Offset::ZERO);
+            (partition, (end > recovery_point).then_some((recovery_point, end.get())))
+        });
+        self.synced_ends.replace_partitions(&self.writer(), rows)
     }
 
     /// The log start after the last deletion of records that was acknowledged.
@@ -57,7 +83,9 @@ impl LogDir {
     /// Lowers the checkpoints of logs that are about to be truncated, durably, with one write of each file. Voids their
     /// entries in the journal, from which they must be withdrawn.
     pub fn lower_points(&self, lowered: &[LoweredPoints]) -> Result<(), CheckpointError> {
-        self.void_journal_entries(&lowered.iter().map(|it| it.partition).collect::<Vec<_>>())?;
+        let partitions: Vec<_> = lowered.iter().map(|it| it.partition).collect();
+        self.void_journal_entries(&partitions)?;
+        self.synced_ends.forget(Some(&self.writer()), &partitions)?;
         let recovery_points = lowered.iter().map(|it| (it.partition, it.recovery_point));
         self.recovery_points.lower(&self.writer(), recovery_points)?;
         let log_starts = lowered.iter().map(|it| (it.partition, it.log_start));
@@ -95,7 +123,43 @@ impl LogDir {
         &self,
         appends: impl IntoIterator<Item = (TopicPartition, Vec<SegmentAppend>)>,
     ) -> Result<(), CheckpointError> {
-        self.last_appends.update_segments(&self.writer(), appends)
+        let row = |append: SegmentAppend| (append.base_offset, append.last_append.get());
+        let rows =
+            appends.into_iter().map(|(partition, all)| (partition, all.into_iter().map(row)));
+        self.last_appends.replace_partitions(&self.writer(), rows)
+    }
+
+    /// The metadata that the broker had synced at the last checkpoint; `None` if that is unknown.
+    pub fn synced_metadata(&self) -> Option<SyncedMetadata> {
+        *self.metadata.synced.locked()
+    }
+
+    /// Stores durably how far the metadata is synced, if that has changed.
+    pub fn write_synced_metadata(&self, synced: SyncedMetadata) -> Result<(), CheckpointError> {
+        let mut stored = self.metadata.synced.locked();
+        if *stored != Some(synced) {
+            let file = self.path.join(SYNCED_METADATA_FILE);
+            self.write_checkpoint(&file, &SYNCED_METADATA_FORMAT, &synced.encode())?;
+            *stored = Some(synced);
+        }
+        Ok(())
+    }
+
+    /// Whether the metadata has lost changes, and no operator has confirmed the settings since.
+    pub fn has_lost_metadata(&self) -> bool {
+        self.metadata.is_lost.load(Ordering::Acquire)
+    }
+
+    /// Stores durably that the metadata has lost changes. Call this before the metadata gets new entries.
+    pub fn mark_lost_metadata(&self) -> Result<(), OpenDirError> {
+        let created = self.with_reserve(is_full, || create_lost_file(&*self.fs, &self.path));
+        created.map_err(|source| OpenDirError::Unusable {
+            dir: self.path.clone(),
+            action: "record that the metadata has lost changes",
+            source,
+        })?;
+        self.metadata.is_lost.store(true, Ordering::Release);
+        Ok(())
     }
 
     /// Removes partitions from all checkpoints, with one write of each file. Values that a new partition of the same name must
@@ -103,6 +167,7 @@ impl LogDir {
     pub fn forget_points(&self, partitions: &[TopicPartition]) -> Result<(), CheckpointError> {
         self.void_journal_entries(partitions)?;
         let write = self.writer();
+        self.synced_ends.forget(Some(&write), partitions)?;
         self.recovery_points.forget(Some(&write), partitions)?;
         self.log_starts.forget(Some(&write), partitions)?;
         self.high_watermarks.forget(Some(&write), partitions)?;

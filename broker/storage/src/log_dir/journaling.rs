@@ -106,9 +106,15 @@ impl LogDir {
                 && self.journal.usage().size_bytes + bytes <= affordable
                 && self.take_free_bytes(bytes)
         };
-        self.journal.grow(has_space, || self.announce_journal()).unwrap_or_else(|error| {
-            // A checkpoint that found the disk full has changed the state already.
-            if self.refusal().is_none() {
+        let mut is_created = false;
+        let announce = || {
+            is_created = true;
+            self.announce_journal()
+        };
+        let grown = self.journal.grow(has_space, announce);
+        grown.unwrap_or_else(|error| {
+            // A checkpoint that has failed has changed the state already.
+            if !is_created {
                 self.failed("cannot create a file of the journal", &error);
             }
             false
@@ -256,6 +262,10 @@ impl LogDir {
         &self,
         mut ends: BTreeMap<TopicPartition, Offset>,
     ) -> io::Result<()> {
+        for (partition, end) in &mut ends {
+            // A new recovery point outdates the synced end.
+            *end = self.synced_end(*partition).max(*end);
+        }
         ends.retain(|partition, end| self.recovery_point(*partition) < Some(*end));
         for partition in ends.keys() {
             // Recovery trusts this file below the recovery point. Without the file it reads the epochs from the batches.

@@ -6,7 +6,8 @@
 //! ```text
 //!     <log directory>/.lock  .reserve  meta.properties  clean-stop
 //!                     recovery-point.checkpoint  log-start.checkpoint  boot.checkpoint
-//!                     high-watermark.checkpoint  last-append.checkpoint
+//!                     high-watermark.checkpoint  last-append.checkpoint  synced-end.checkpoint
+//!                     metadata.checkpoint  metadata.lost
 //!                     journal.checkpoint  journal/...       until a clean stop
 //!                     <topic id>-<partition>/...            a partition
 //!                     <topic id>-<partition>.stray/...      a partition that the metadata does not know
@@ -25,6 +26,7 @@ mod identity;
 mod journaling;
 mod last_stop;
 mod marks;
+mod metadata_witness;
 mod open;
 mod points;
 mod reserve;
@@ -36,6 +38,7 @@ pub use error::{DirRefusal, FolderError, OpenDirError};
 pub use folders::FoundFolders;
 pub use identity::{Identity, Owner};
 pub use last_stop::LastStop;
+pub use metadata_witness::{LOST_METADATA_FILE, SyncedMetadata};
 pub use open::{LogDir, LogDirOptions};
 pub use points::{LoweredPoints, RecoveryMark, SegmentAppend};
 pub use shortage::SpaceShortage;

@@ -14,6 +14,7 @@ use super::clean_mark::{CLEAN_FILE, read_clean_mark};
 use super::error::OpenDirError;
 use super::identity::{self, Identity, Owner, Properties};
 use super::last_stop::{LOCK_FILE, LastStop, find_last_stop, trust_page_cache};
+use super::metadata_witness::{LOST_METADATA_FILE, MetadataWitness};
 use super::points::{Kind, Points};
 use super::reserve::{self, Reserve};
 use super::state::Gate;
@@ -74,11 +75,13 @@ pub struct LogDir {
     /// Allows one sync of the names at a time.
     pub(super) syncing_folder_names: Mutex<()>,
     pub(super) recovery_points: Points,
+    pub(super) synced_ends: Points,
     pub(super) log_starts: Points,
     pub(super) high_watermarks: Points,
     pub(super) last_appends: Points,
     /// Logs for which the controller does not know of a lost frame of the journal.
     pub(super) lost_frames: Points,
+    pub(super) metadata: MetadataWitness,
     pub(super) journal: Journal,
     pub(super) journal_report: Option<JournalReport>,
     /// See [`producer_next`](Self::producer_next).
@@ -132,6 +135,8 @@ impl LogDir {
             log_starts: Points::load(&*fs, path, Kind::LogStart)?,
             high_watermarks: Points::load_or_none(&*fs, path, Kind::HighWatermark, &mut ignored)?,
             last_appends: Points::load_or_none(&*fs, path, Kind::LastAppend, &mut ignored)?,
+            synced_ends: Points::load_or_none(&*fs, path, Kind::SyncedEnd, &mut ignored)?,
+            metadata: MetadataWitness::load(&*fs, path, &mut ignored)?,
             lost_frames,
             journal: Journal::new(JournalFiles::new(&fs, path)),
             journal_report: None,
@@ -276,6 +281,7 @@ pub(super) fn is_known(name: &str) -> bool {
     fixed.contains(&name)
         || name.ends_with(".checkpoint")
         || is_journal(name)
+        || name == LOST_METADATA_FILE
         || name == "lost+found"
         || name.starts_with(FORGOTTEN_METADATA)
 }

@@ -8,6 +8,7 @@
 //!     recovery-point, log-start, high-watermark:   count 4, then rows: topic id 16, partition 4, offset 8
 //!     lost-frame:    the same rows, with the offset 0
 //!     last-append:   count 4, then rows: topic id 16, partition 4, segment's base offset 8, milliseconds 8
+//!     synced-end:    count 4, then rows: topic id 16, partition 4, recovery point 8, synced end 8
 //! ```
 
 use std::collections::BTreeMap;
@@ -58,7 +59,7 @@ pub struct SegmentAppend {
     pub last_append: TimestampMs,
 }
 
-/// A partition, and the base offset of a segment if the file has one.
+/// A partition, and the offset to which the value refers if the file has such offsets.
 type Key = (TopicPartition, Offset);
 
 /// Identifies one of the files.
@@ -69,6 +70,7 @@ pub(super) enum Kind {
     HighWatermark,
     LastAppend,
     LostFrame,
+    SyncedEnd,
 }
 
 impl Kind {
@@ -79,6 +81,7 @@ impl Kind {
             Self::HighWatermark => "high-watermark.checkpoint",
             Self::LastAppend => "last-append.checkpoint",
             Self::LostFrame => "lost-frame.checkpoint",
+            Self::SyncedEnd => "synced-end.checkpoint",
         }
     }
 
@@ -89,18 +92,19 @@ impl Kind {
             Self::HighWatermark => *b"HIGH",
             Self::LastAppend => *b"LAST",
             Self::LostFrame => *b"LOST",
+            Self::SyncedEnd => *b"SYNC",
         };
         // Enough for some two million rows.
         CheckpointFormat { tag, version: 1, bytes_max: 64 << 20 }
     }
 
-    /// Whether the rows have a segment's base offset.
-    const fn has_segment(self) -> bool {
-        matches!(self, Self::LastAppend)
+    /// Whether the keys of the rows have an offset.
+    const fn has_offset(self) -> bool {
+        matches!(self, Self::LastAppend | Self::SyncedEnd)
     }
 
     const fn row_bytes(self) -> usize {
-        if self.has_segment() { 36 } else { 28 }
+        if self.has_offset() { 36 } else { 28 }
     }
 }
 
@@ -192,15 +196,15 @@ impl Points {
         self.write(&mut rows, write)
     }
 
-    /// Replaces the rows of each given partition, and writes the file if that changed anything.
-    pub(super) fn update_segments(
+    /// Replaces the rows of each given partition, and writes the file if that changed anything. Iterates under the lock.
+    pub(super) fn replace_partitions<R: IntoIterator<Item = (Offset, i64)>>(
         &self,
         write: Write<'_>,
-        partitions: impl IntoIterator<Item = (TopicPartition, Vec<SegmentAppend>)>,
+        partitions: impl IntoIterator<Item = (TopicPartition, R)>,
     ) -> Result<(), CheckpointError> {
         let mut rows = self.rows.locked();
-        for (partition, segments) in partitions {
-            let new = segments.iter().map(|it| ((partition, it.base_offset), it.last_append.get()));
+        for (partition, new) in partitions {
+            let new = new.into_iter().map(|(offset, value)| ((partition, offset), value));
             let new: BTreeMap<Key, i64> = new.collect();
             let old: Vec<Key> = keys(&rows.values, partition);
             let same = old.len() == new.len()
@@ -260,7 +264,9 @@ impl Points {
         write: Option<Write<'_>>,
         partitions: &[TopicPartition],
     ) -> Result<(), CheckpointError> {
-        if !self.remove(partitions) {
+        // An earlier call may have removed the rows, but failed to write the file.
+        let is_outdated = self.kind == Kind::SyncedEnd && self.rows.locked().changed;
+        if !self.remove(partitions) && !is_outdated {
             return Ok(());
         }
         // The lock was released in between, so one of several concurrent calls writes for all.
@@ -315,7 +321,7 @@ fn encode(kind: Kind, values: &BTreeMap<Key, i64>) -> Vec<u8> {
     for ((partition, base), value) in values {
         bytes.extend(partition.topic.as_bytes());
         bytes.extend(partition.partition.get().to_be_bytes());
-        if kind.has_segment() {
+        if kind.has_offset() {
             bytes.extend(base.get().to_be_bytes());
         }
         bytes.extend(value.to_be_bytes());
@@ -342,7 +348,7 @@ fn decode(kind: Kind, bytes: &[u8]) -> Result<BTreeMap<Key, i64>, String> {
 fn decode_row(kind: Kind, row: &[u8]) -> Option<(Key, i64)> {
     let (topic, rest) = row.split_first_chunk::<16>()?;
     let (partition, rest) = rest.split_first_chunk::<4>()?;
-    let (base, rest) = if kind.has_segment() {
+    let (base, rest) = if kind.has_offset() {
         let (base, rest) = rest.split_first_chunk::<8>()?;
         (i64::from_be_bytes(*base), rest)
     } else {
@@ -352,6 +358,6 @@ fn decode_row(kind: Kind, row: &[u8]) -> Option<(Key, i64)> {
     let partition = i32::from_be_bytes(*partition);
     let partition =
         TopicPartition::new(TopicId::from_bytes(*topic), PartitionIndex::new(partition));
-    let good = partition.partition.get() >= 0 && base >= 0 && (value >= 0 || kind.has_segment());
+    let good = partition.partition.get() >= 0 && base >= 0 && (value >= 0 || kind.has_offset());
     good.then_some(((partition, Offset::new(base)), value))
 }

@@ -7,8 +7,10 @@ use crate::log_dir::{LogDir, SegmentAppend};
 /// The state of a log according to its directory's checkpoints.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckpointedState {
-    /// Everything below it was synced.
+    /// Everything below it was synced in the log's own files.
     pub recovery_point: Offset,
+    /// Everything below it was synced, above the recovery point in the journal.
+    pub synced_end: Offset,
     /// The last stop was clean, so everything was synced.
     pub clean: bool,
     /// The first offset that may be read.
@@ -21,6 +23,7 @@ impl CheckpointedState {
     pub fn from_dir(dir: &LogDir, partition: TopicPartition) -> Self {
         Self {
             recovery_point: dir.recovery_point(partition).unwrap_or(Offset::ZERO),
+            synced_end: dir.synced_end(partition),
             clean: dir.was_clean() && !dir.was_restored_stray(partition),
             log_start: dir.log_start(partition).unwrap_or(Offset::ZERO),
             last_appends: dir.last_appends(partition),

@@ -8,7 +8,8 @@
 //!
 //! Owns the decision at each step of the walk over a log that is opened. Touches no file: `recover.rs` reads and
 //! writes. Synced data is never truncated: below the recovery point, and everywhere after a clean stop, damage is
-//! corruption and becomes a bad range. Above it, damage is the torn tail of a crash.
+//! corruption and becomes a bad range. Above it, damage is the torn tail of a crash. Records that the journal had
+//! synced count as below the recovery point here.
 
 use thalweg_foundation::defects::{Defect, planted};
 

@@ -18,6 +18,7 @@ use super::recover::{DataFile, Recovery, RecoveryReport};
 use super::start::{StoredStart, age_gaps, missing_segment};
 use crate::compaction::finish_interrupted_runs;
 use crate::error::LogError;
+use crate::fs::is_full;
 use crate::log::{ActiveSegment, AppendTimes, Log, LogOptions, TRUNCATION_FILE};
 use crate::log_dir::{LastStop, LogDir};
 use crate::producer::ProducerTable;
@@ -40,6 +41,7 @@ impl Log {
         dir.create_folder(partition, metadata)?;
         let checkpointed = CheckpointedState {
             recovery_point: Offset::ZERO,
+            synced_end: Offset::ZERO,
             clean: false,
             log_start: Offset::ZERO,
             last_appends: Vec::new(),
@@ -85,6 +87,9 @@ impl Log {
         let failed = |error| {
             // A sync may have failed, so the next start cannot trust what it finds in the page cache.
             dir.distrust_page_cache();
+            if is_full(&error) {
+                dir.failed("cannot recover a log", &error);
+            }
             LogError::io("recover the log in", &partition_dir.path, error)
         };
         let mut start = StoredStart::read(&partition_dir).map_err(failed)?;

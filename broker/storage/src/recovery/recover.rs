@@ -60,8 +60,10 @@ pub(crate) struct DataFile {
 pub(crate) struct Recovery<'a> {
     pub(super) partition_dir: &'a Arc<PartitionDir>,
     pub(super) stop: Stop,
-    /// Everything below it was synced.
+    /// The recovery point: everything below it was synced in these files.
     synced: Offset,
+    /// The replay of the journal has restored everything below it, unless the journal was damaged.
+    synced_end: Offset,
     /// Records below it were deleted, so their bytes may be missing.
     pub(super) log_start: Offset,
     map_bytes: u64,
@@ -121,13 +123,15 @@ impl<'a> Recovery<'a> {
         map_bytes: u64,
     ) -> Self {
         let CheckpointedState { recovery_point: synced, log_start, clean, .. } = *checkpointed;
+        let synced_end = checkpointed.synced_end.max(synced);
         Self {
             partition_dir,
             stop: if clean { Stop::Clean } else { Stop::Crash },
             synced,
+            synced_end,
             log_start,
             map_bytes,
-            log_end: files.first().map_or(synced.max(log_start), |file| file.base_offset),
+            log_end: files.first().map_or(synced_end.max(log_start), |file| file.base_offset),
             files,
             segments: Vec::new(),
             stored_epochs,
@@ -141,7 +145,7 @@ impl<'a> Recovery<'a> {
 
     /// Nothing below this offset is truncated, because it was synced or deleted, and clients have seen its offsets.
     pub(super) fn point(&self) -> Offset {
-        self.synced.max(self.log_start)
+        self.synced_end.max(self.log_start)
     }
 
     pub(crate) fn run(&mut self) -> io::Result<()> {
@@ -291,7 +295,7 @@ impl<'a> Recovery<'a> {
         // synced, unless the recovery point is above the log start, too.
         let hides = good_here.or(at.next).is_some_and(|goes_on| goes_on > self.log_start);
         let below =
-            expected.max(self.log_start) < self.synced || (expected < self.log_start && !hides);
+            expected.max(self.log_start) < self.synced_end || (expected < self.log_start && !hides);
         let tail = !below && self.stop == Stop::Crash;
         let good =
             good_here.is_some() || (tail && self.good_in_later_segments(file_index, expected)?);

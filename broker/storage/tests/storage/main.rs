@@ -18,4 +18,5 @@ mod key_index;
 mod lives;
 mod model;
 mod runs;
+mod shortages;
 mod transactions;

@@ -485,7 +485,13 @@ impl Bench {
     fn checkpointed(&self, recovery_point: Offset, clean: bool) -> CheckpointedState {
         let log_start = self.model.log_start;
         let last_appends = self.log.as_ref().map(Log::segment_appends).unwrap_or_default();
-        CheckpointedState { recovery_point, clean, log_start, last_appends }
+        CheckpointedState {
+            recovery_point,
+            synced_end: recovery_point,
+            clean,
+            log_start,
+            last_appends,
+        }
     }
 
     fn reopen_clean(&mut self) {

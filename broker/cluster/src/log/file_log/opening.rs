@@ -14,7 +14,7 @@ use crate::log::log_folder::{self, Extension, Found, io, rename_temporary, write
 use crate::log::metadata_log::MetadataLogError;
 use crate::log::stored::{self, Effect, Entry, FORMAT, Snapshot};
 use crate::log::stored_error::StoredError;
-use crate::metadata::entry_id::EntryId;
+use crate::metadata::entry_id::{EntryId, MetadataIndex};
 use crate::metadata::image::Image;
 
 /// The maximum size of a file that is read into memory.
@@ -25,6 +25,16 @@ impl FileMetadataLog {
     pub fn open(
         files: Arc<dyn FileSystem>,
         options: FileMetadataLogOptions,
+    ) -> Result<Self, MetadataLogError> {
+        Self::open_synced(files, options, MetadataIndex::ZERO)
+    }
+
+    /// Like [`open`](Self::open), for a log whose entries up to `synced` are known to have been synced. None of them can be
+    /// torn. The caller checks whether whole entries are missing.
+    pub fn open_synced(
+        files: Arc<dyn FileSystem>,
+        options: FileMetadataLogOptions,
+        synced: MetadataIndex,
     ) -> Result<Self, MetadataLogError> {
         let folder = options.folder.clone();
         log_folder::make(files.as_ref(), &folder)?;
@@ -40,6 +50,14 @@ impl FileMetadataLog {
             stored::decode_log(&bytes, found.base).map_err(|error| refuse(&path, error))?;
         // Change nothing before all entries are read.
         let (image, effects) = replay(&image, &content.entries)?;
+        if content.last.end < bytes.len() && image.index() < synced {
+            let reason = format!(
+                "entry {} cannot be read, but the entries up to {synced} had been synced, so this is not an incomplete write",
+                image.index().next()
+            );
+            let position = position(content.last.end);
+            return Err(MetadataLogError::Corrupt { path, position, reason });
+        }
         let mut log = Self {
             file: AppendedFile::recover(file, path, &bytes, content.last)?,
             files,

@@ -518,6 +518,19 @@ fn offsets_are_deleted_with_their_topic() {
 }
 
 #[test]
+fn offsets_outlast_a_loss_of_metadata() {
+    let mut tester = Tester::new();
+    let t = tester.topic("t", 1);
+    tester.commit("", -1, at(t, 0), 5).unwrap();
+    tester.world.topics.remove("t");
+    tester.world.may_be_incomplete = true;
+    tester.clean();
+    tester.now += 60_000;
+    tester.clean();
+    assert_eq!(tester.committed(at(t, 0)).offset, Offset::new(5));
+}
+
+#[test]
 fn empty_groups_are_removed() {
     let mut tester = Tester::new();
     tester.topic("t", 1);

@@ -18,6 +18,7 @@ pub struct World {
     pub topics: BTreeMap<String, Topic>,
     /// The ACLs: a user, and a topic that it may describe.
     pub describable: Vec<(&'static str, TopicId)>,
+    pub may_be_incomplete: bool,
     deleted: BTreeSet<TopicId>,
     made: u128,
 }
@@ -69,6 +70,10 @@ impl Topics for World {
     fn named(&self, name: &str) -> Option<TopicFacts> {
         let topic = self.topics.get(name)?;
         Some(TopicFacts { id: topic.id, partitions: topic.ends.len() })
+    }
+
+    fn may_be_incomplete(&self) -> bool {
+        self.may_be_incomplete
     }
 
     fn with_id(&self, id: TopicId) -> Option<TopicFacts> {

@@ -10,6 +10,7 @@ impl Fixture {
         self.dir = open_dir(&self.disk, &self.files, 0);
         let checkpointed = CheckpointedState {
             recovery_point: offset(3),
+            synced_end: Offset::ZERO,
             clean,
             log_start: Offset::ZERO,
             last_appends: Vec::new(),

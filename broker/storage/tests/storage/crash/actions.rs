@@ -283,7 +283,14 @@ impl World {
                 part.log().reader().recovery_mark()
             })
             .collect();
+        let ends: Vec<_> = (0..self.parts.len())
+            .map(|at| {
+                let mut part = self.part(at);
+                (part.id, part.log().reader().synced_end())
+            })
+            .collect();
         let written = dir.write_recovery_points(|| marks);
+        let written = written.and_then(|()| dir.write_synced_ends(ends.into_iter()));
         self.machine.seen.checkpoints +=
             u64::from(self.settle_unless_full("the recovery points", written)?.is_some());
         let appends: Vec<_> = (0..self.parts.len())

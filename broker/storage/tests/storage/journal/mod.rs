@@ -3,4 +3,5 @@
 mod bench;
 mod damage;
 mod golden;
+mod losses;
 mod rules;
