@@ -23,6 +23,7 @@
 //! - records below the log end change only by truncation; bytes that a reader holds never change;
 //! - everything below the synced end survives a power failure, and no restart truncates it;
 //! - the result of a read does not depend on index files: two are hints, and the others are verified or rebuilt;
+//! - no read returns a batch that the checksum list of its segment contradicts;
 //! - after a failed sync nothing more is written to the directory, and nothing is acknowledged.
 //!
 //! `docs/disk-format.md` describes the files. Where to start reading: `log/` appends and moves both ends, `read/` reads
@@ -56,7 +57,7 @@ pub use compaction::{
 };
 pub use error::{LogError, ReadError};
 pub use head::Head;
-pub use index::{AbortedFile, KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
+pub use index::{AbortedFile, ChecksumFormat, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, ListedBatch};
 pub use journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalReport, JournalUsage,
     JournalWork, RunJobs, WriteBack, inspect_journal,
@@ -87,8 +88,8 @@ pub use search::{
 };
 pub use segment::{BadRange, RecentBudget};
 pub use state::{
-    COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError, EpochStart, EpochTable, FileKind, FileName,
-    FolderName, FolderState, METADATA_FILE, PartitionMetadata, PartitionMetadataError, StartMark,
-    checkpoint,
+    COMPACTION_COPY_FILE, COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError, EpochStart,
+    EpochTable, FileKind, FileName, FileTag, FolderName, FolderState, METADATA_FILE,
+    PartitionMetadata, PartitionMetadataError, StartMark, checkpoint,
 };
 pub use sync::{Flush, FlushLimits, GroupCommit, SyncResult, Urgency};

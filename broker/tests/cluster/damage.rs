@@ -216,6 +216,51 @@ async fn damaged_offsets_of_groups_are_repaired() {
     assert_eq!(within(admin.group_offsets("first-group")).await.unwrap()[0].offset, Offset::new(3));
 }
 
+/// The sibling has batches of the same sizes, offsets and epochs, and only a reader looks at them.
+#[tokio::test]
+async fn batches_of_a_sibling_topic_are_not_served() {
+    const SIBLING: &str = "sibling";
+    let (mut cluster, client) = filled(3).await;
+    within(client.admin().create_topic(NewTopic::new(SIBLING).partitions(1))).await.unwrap();
+    in_sync(&client, SIBLING, 3).await;
+    let producer = client.producer().compression(thalweg_client::Compression::None).build();
+    let producer = within(producer).await.unwrap();
+    for record in 0..RECORDS {
+        let value = value(record).to_uppercase();
+        let sent = producer.send(Record::to(SIBLING).key("key").value(&value)).await.unwrap();
+        within(sent).await.unwrap();
+    }
+    assert!(cluster.stop_broker(2));
+    let [own, foreign] = [TOPIC, SIBLING].map(|topic| segment(&cluster, 2, topic));
+    let length = std::fs::metadata(&own).unwrap().len();
+    assert_eq!(std::fs::copy(foreign, own).unwrap(), length, "vacuous: the batches do not line up");
+    start(&mut cluster, 2, Finder::Reader);
+    for _ in 0..2 {
+        in_sync(&client, TOPIC, 3).await;
+        let leader = LeaderChoice::Broker(BrokerId::new(2));
+        within(client.admin().elect_leader(TOPIC, 0, leader)).await.unwrap();
+        assert_reads_all(&client).await;
+        until_repaired(&cluster, 2, TOPIC, &value(0)).await;
+    }
+}
+
+#[tokio::test]
+async fn segment_from_before_its_compaction_is_not_served() {
+    let (mut cluster, client) = filled_with(3, "compact").await;
+    elect(&client, TOPIC, 2).await;
+    let path = segment(&cluster, 2, TOPIC);
+    let old = std::fs::read(&path).unwrap();
+    within(client.admin().compact(TOPIC, 0)).await.unwrap();
+    assert!(cluster.stop_broker(2));
+    assert_eq!(position(&cluster, 2, TOPIC, &value(0)), None, "vacuous: nothing was compacted");
+    std::fs::write(&path, old).unwrap();
+    start(&mut cluster, 2, Finder::Scrub);
+    let has_old_value =
+        || std::fs::read(&path).is_ok_and(|bytes| bytes.windows(8).any(|it| it == b"value-00"));
+    until("the old segment is gone", || !has_old_value()).await;
+    in_sync(&client, TOPIC, 3).await;
+}
+
 /// The other replica has removed the damaged record, so its batches do not fit between the intact ones.
 #[tokio::test]
 async fn differently_compacted_replica_is_copied_again() {

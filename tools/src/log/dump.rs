@@ -64,7 +64,7 @@ impl<'a> Dump<'a> {
             FileType::Checkpoint => self.checkpoint(path, bytes),
             FileType::PartitionMetadata | FileType::Identity => self.identity(path, file_type),
             FileType::KafkaText => self.lines(path),
-            FileType::VoterLog | FileType::Unknown => Ok(()),
+            FileType::VoterLog | FileType::CompactionCopy | FileType::Unknown => Ok(()),
         }
     }
 
@@ -147,7 +147,9 @@ impl<'a> Dump<'a> {
             }
             FileKind::AbortedIndex => return self.aborted_index(&bytes),
             FileKind::Snapshot => return self.snapshot(&bytes),
-            FileKind::Log | FileKind::TruncatedTail | FileKind::Skipped => (Vec::new(), 0),
+            FileKind::Log | FileKind::TruncatedTail | FileKind::Skipped | FileKind::Checksums => {
+                (Vec::new(), 0)
+            }
         };
         items.iter().try_for_each(|item| self.item(item))?;
         if spare > 0 {
@@ -278,6 +280,7 @@ fn name(file_type: FileType, path: &Path) -> &'static str {
         FileType::Named(FileKind::Log, _) => "segment",
         FileType::Named(FileKind::OffsetIndex, _) => "offset index",
         FileType::Named(FileKind::TimeIndex, _) => "time index",
+        FileType::Named(FileKind::Checksums, _) => "checksum list",
         FileType::Named(FileKind::AbortedIndex, _) => "aborted index",
         FileType::Named(FileKind::TransactionIndex, _) => "transaction index",
         FileType::Named(FileKind::Snapshot, _) => "producer snapshot",
@@ -288,6 +291,7 @@ fn name(file_type: FileType, path: &Path) -> &'static str {
         FileType::MetadataSnapshot => "metadata snapshot",
         FileType::VoterLog => "log of a voter",
         FileType::Epochs => "leader epochs",
+        FileType::CompactionCopy => "copy of the progress of compaction",
         FileType::PartitionMetadata => "partition metadata",
         FileType::Identity => "identity of a log directory",
         FileType::Checkpoint => Kind::of(path).map_or("not a file of ours", Kind::name),

@@ -5,7 +5,9 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use thalweg_operations::failure::Failure;
-use thalweg_storage::{EPOCH_FILE, FileKind, FileName, KEY_INDEX_SUFFIX, METADATA_FILE};
+use thalweg_storage::{
+    COMPACTION_COPY_FILE, EPOCH_FILE, FileKind, FileName, KEY_INDEX_SUFFIX, METADATA_FILE,
+};
 
 /// Files up to this size are read into memory at once. A larger file does not have the type that its name suggests.
 const SMALL_BYTES_MAX: u64 = 128 * 1024 * 1024;
@@ -21,6 +23,7 @@ pub(super) enum FileType {
     /// The vote of a broker, and metadata that may not be committed yet.
     VoterLog,
     Epochs,
+    CompactionCopy,
     PartitionMetadata,
     Identity,
     /// A checkpoint in Thalweg's format.
@@ -36,6 +39,7 @@ pub(super) fn file_type(path: &Path) -> FileType {
     let suffix = name.rfind('.').and_then(|dot| name.get(dot..)).unwrap_or_default();
     match name {
         EPOCH_FILE => return FileType::Epochs,
+        COMPACTION_COPY_FILE => return FileType::CompactionCopy,
         METADATA_FILE => return FileType::PartitionMetadata,
         "meta.properties" => return FileType::Identity,
         "clean-stop" => return FileType::Checkpoint,

@@ -7,8 +7,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use thalweg_protocol::batch::{BatchHeader, Scratch};
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::{AbortedFile, EpochTable, FileKind, FileName};
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use thalweg_storage::{
+    AbortedFile, ChecksumFormat, EpochTable, FileKind, FileName, FileTag, ListedBatch,
+};
 
 use super::files;
 use super::findings::{Finding, Findings, Sum};
@@ -28,6 +30,8 @@ pub(super) struct Partition {
     pub(super) name: Option<(String, i32)>,
     /// Whether Thalweg wrote the folder. Then offsets must have no gaps.
     pub(super) is_native: bool,
+    /// The partition in the name of the folder, without which its checksum lists cannot be read.
+    pub(super) identity: Option<TopicPartition>,
     /// Records below this offset were synced. `None` if the recovery point is unknown, or if the last stop was clean.
     pub(super) recovery_point: Option<Offset>,
     /// Records below this offset were deleted. Their bytes remain until their whole segment is deleted.
@@ -61,6 +65,8 @@ struct Here<'a> {
     index: Hints<OffsetEntry>,
     times: Hints<TimeEntry>,
     largest: TimestampMs,
+    /// The valid entries of the checksum list.
+    listed: Vec<ListedBatch>,
 }
 
 /// The entries of an index whose batches have not been reached yet.
@@ -165,6 +171,12 @@ impl Partition {
         logs.map(|((base, _), path)| (Offset::new(*base), path))
     }
 
+    fn listed(&self, base: Offset) -> Option<Vec<ListedBatch>> {
+        let format = ChecksumFormat { segment: base, tag: FileTag::of(self.identity?, base) };
+        let bytes = files::read_small(self.file(base, FileKind::Checksums)?).ok()?;
+        Some(format.decode(&bytes).map(|(_, batch)| batch).collect())
+    }
+
     fn file(&self, base: Offset, kind: FileKind) -> Option<&PathBuf> {
         self.files.get(&(base.get(), kind))
     }
@@ -189,6 +201,7 @@ impl Check<'_> {
                 }
             }),
             largest: TimestampMs::NONE,
+            listed: self.partition.listed(base).unwrap_or_default(),
         };
         self.sum.segments += 1;
         self.sum.bytes += segment.end();
@@ -260,6 +273,13 @@ impl Check<'_> {
         {
             Ok(records) => self.sum.records += records,
             Err(reason) => wrong.push(reason),
+        }
+        let place = here.listed.partition_point(|listed| listed.last_offset < header.base_offset);
+        let listed = here.listed.get(place).filter(|it| it.base_offset <= header.base_offset);
+        if wrong.is_empty() && listed.is_some_and(|listed| *listed != ListedBatch::of(header)) {
+            let what =
+                "the checksum list has another batch here: this batch is foreign or outdated";
+            wrong.push(what.to_owned());
         }
         for what in wrong {
             let damage = Finding::of_bytes(here.path, found.position, found.position + bytes, what);

@@ -96,6 +96,7 @@ fn check_folder(
         name: topic.zip(native.map(|name| name.partition.partition.get())),
         files: named,
         is_native: native.is_some(),
+        identity: native.map(|name| name.partition),
         recovery_point: native.and_then(|name| recovery_point(folder, name)),
         log_start: native
             .map_or_else(

@@ -23,6 +23,7 @@ impl Table {
         // Filter under the checkpoint's lock, under which a deletion removes its rows, too. Otherwise a removed row could be
         // written again. A replica that has violated an invariant keeps its earlier rows, because its offsets may be wrong.
         let living = || held.iter().filter(|it| !it.is_deleted() && it.offline_reason().is_none());
+        living().for_each(|partition| partition.reader().save_checksums());
         let marks = || living().map(|partition| partition.reader().recovery_mark());
         let ends = living().map(|partition| (partition.at(), partition.reader().synced_end()));
         let highs = living().map(|partition| (partition.at(), partition.high_watermark()));

@@ -9,11 +9,12 @@
 mod answers;
 mod disputes;
 mod history;
+mod wrong_files;
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use fastrand::Rng;
@@ -21,6 +22,7 @@ use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught_by_any;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::{BrokerId, LeaderEpoch};
+use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{BadRange, METADATA_FILE, Read, RepairError};
 
 use self::answers::{Answer, answers, read_answers};
@@ -116,22 +118,36 @@ impl Trials {
 
     /// Returns a description of the first wrong answer or panic.
     fn run(&mut self, flip: &Flip) -> Result<(), String> {
-        let stop = self.history.stop;
         let third = if flip.is_in_segment() { Role::RestartedFollower } else { Role::OnlyReplica };
+        let flipped = |files: &Files| {
+            let disk = files.disk();
+            disk.flip_bit(&flip.path, flip.byte, flip.bit).unwrap();
+            disk
+        };
+        self.run_roles(&flipped, &flip.path, third).map_err(|wrong| format!("{flip:?}: {wrong}"))
+    }
+
+    /// `damaged` makes a disk of the follower's files, with a fault in the file at `path`.
+    fn run_roles(
+        &mut self,
+        damaged: &dyn Fn(&Files) -> SimDisk,
+        path: &Path,
+        third: Role,
+    ) -> Result<(), String> {
+        let stop = self.history.stop;
         for role in [Role::Follower, Role::UnrepairedLeader, third] {
-            let outcome = catch_unwind(AssertUnwindSafe(|| self.run_as(flip, role)));
+            let disk = damaged(&self.history.follower);
+            let outcome = catch_unwind(AssertUnwindSafe(|| self.run_as(disk, path, role)));
             let outcome = outcome.unwrap_or_else(|_| Err("the trial has panicked".to_owned()));
-            outcome.map_err(|wrong| format!("{stop:?}, {role:?}, {flip:?}: {wrong}"))?;
+            outcome.map_err(|wrong| format!("{stop:?}, {role:?}: {wrong}"))?;
         }
         Ok(())
     }
 
-    fn run_as(&mut self, flip: &Flip, role: Role) -> Result<(), String> {
-        let disk = self.history.follower.disk();
-        disk.flip_bit(&flip.path, flip.byte, flip.bit).unwrap();
+    fn run_as(&mut self, disk: SimDisk, path: &Path, role: Role) -> Result<(), String> {
         let mut node = match Node::start(disk, 2, &settings()) {
             Ok(node) => node,
-            Err(refusal) => return self.check_refusal(flip, &refusal),
+            Err(refusal) => return self.check_refusal(path, &refusal),
         };
         let epoch = LAST_EPOCH + 2;
         if role == Role::RestartedFollower {
@@ -157,9 +173,9 @@ impl Trials {
         pairs.try_for_each(|(found, expected)| found.check(expected))
     }
 
-    fn check_refusal(&mut self, flip: &Flip, refusal: &str) -> Result<(), String> {
+    fn check_refusal(&mut self, path: &Path, refusal: &str) -> Result<(), String> {
         self.count("refusal");
-        let is_essential = ESSENTIAL.iter().any(|name| flip.path.ends_with(name));
+        let is_essential = ESSENTIAL.iter().any(|name| path.ends_with(name));
         let has_remedy = ["delete", "restore"].iter().any(|remedy| refusal.contains(remedy));
         if is_essential && has_remedy { Ok(()) } else { Err(format!("no start: {refusal}")) }
     }

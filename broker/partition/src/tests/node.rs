@@ -70,7 +70,13 @@ impl Drop for Node {
 impl Node {
     /// An empty replica without a role.
     pub(super) fn new(broker: i32, durability: Durability) -> Self {
-        let create = |me, directory: &_, told: &_| Ok(replica(me, 0, durability, directory, told));
+        Self::of_partition(broker, 0, durability)
+    }
+
+    /// Like [`new`](Self::new), for the partition with this number.
+    pub(super) fn of_partition(broker: i32, number: i32, durability: Durability) -> Self {
+        let create =
+            |me, directory: &_, told: &_| Ok(replica(me, number, durability, directory, told));
         Self::on(SimDisk::new(1), broker, directory_metrics(), create).unwrap()
     }
 

@@ -48,7 +48,7 @@ pub(super) fn map_keys(
 
 /// Adds the keys of one segment to the map. Returns the offset of the first record that did not fit.
 fn put_keys(
-    source: &mut Source,
+    source: &mut Source<'_>,
     aborts: &Aborts,
     from: Offset,
     keys: &mut KeyMap,
@@ -79,7 +79,7 @@ fn put_keys(
 
 /// Moves to the batch that contains `from`, if it is in this segment.
 fn go_to(
-    source: &mut Source,
+    source: &mut Source<'_>,
     segment: &Segment,
     from: Offset,
     end: Offset,

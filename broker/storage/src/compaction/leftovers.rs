@@ -50,8 +50,13 @@ fn remove_old(
     files: impl Iterator<Item = FileName>,
 ) -> io::Result<()> {
     let covered = files.filter(|file| {
-        let kinds =
-            [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::AbortedIndex];
+        let kinds = [
+            FileKind::Log,
+            FileKind::OffsetIndex,
+            FileKind::TimeIndex,
+            FileKind::Checksums,
+            FileKind::AbortedIndex,
+        ];
         kinds.contains(&file.kind) && (name.base..name.end).contains(&file.offset)
     });
     for file in covered {

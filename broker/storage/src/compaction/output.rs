@@ -8,8 +8,10 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::{Attributes, BatchHeader, offsets_only};
 use thalweg_protocol::{LeaderEpoch, Offset};
 
-use crate::fs::{File, FileSystem};
+use crate::fs::File;
+use crate::index::{ChecksumList, ListedBatch};
 use crate::segment::{IndexBuilder, LocatedBatch, Segment};
+use crate::state::checkpoint::aside;
 
 /// The size of one write.
 const PIECE_BYTES: usize = 1024 * 1024;
@@ -34,21 +36,24 @@ pub(super) struct Output {
     piece: Vec<u8>,
     empty: Option<EmptyBatch>,
     pub(super) index: IndexBuilder,
+    pub(super) checksums: ChecksumList,
     /// The new file differs from the old one.
     pub(super) is_changed: bool,
 }
 
 impl Output {
-    /// Creates the file, replacing one that an earlier run has left.
+    /// Creates the file, replacing one that an earlier run has left. `first` is the old segment with the same base offset.
     pub(super) fn create(
-        fs: &dyn FileSystem,
+        first: &Segment,
         path: &Path,
         index_interval_bytes: u32,
     ) -> io::Result<Self> {
+        let fs = first.fs();
         if fs.exists(path) {
             fs.remove(path)?;
         }
         Ok(Self {
+            checksums: first.checksums().draft(aside(path))?,
             file: fs.create(path)?,
             path: path.to_owned(),
             written: 0,
@@ -144,6 +149,7 @@ impl Output {
     ) -> io::Result<()> {
         let position = self.bytes();
         let header = fill(&mut self.piece);
+        self.checksums.add(ListedBatch::of(&header));
         self.index.add(first, &LocatedBatch { position, header });
         if self.piece.len() >= PIECE_BYTES { self.write_out() } else { Ok(()) }
     }

@@ -7,13 +7,19 @@
 //!     after:         |40 41|42|43 44|45 46|####|49|      no replica has 47 and 48
 //! ```
 //!
-//! Invariants: every intact batch stays; the folder has the old file or the whole new one, also after a power failure;
+//! Invariants: every good batch stays; the folder has the old file or the whole new one, also after a power failure;
 //! a batch is accepted only with the leader epoch that this log has at its offset, so both logs had the same records
 //! there, whatever has happened to the other one since.
 //!
-//! Where either log may be compacted, a batch is accepted only if the damaged bytes show that they
-//! were the same batch. With fewer records this log could lose a tombstone and keep the record that
-//! it deletes. With more it could get back a record whose tombstone or abort it has forgotten.
+//! Each batch of the new file needs a second witness, and if the witness disagrees, the whole log is copied again:
+//!
+//! | batch | witness | where the checksum list has a gap |
+//! |---|---|---|
+//! | of this replica | the checksum list | the other replica, if it has the batch as it was written |
+//! | of the other replica | the checksum list | the damaged bytes, if either log may be compacted |
+//!
+//! With fewer records this log could lose a tombstone and keep the record that it deletes. With more
+//! it could get back a record whose tombstone or abort it has forgotten.
 //!
 //! The other replica also decides a dispute about a leader epoch (`recovery/epochs.rs`).
 
@@ -32,8 +38,9 @@ use super::request::WithLog;
 use super::swap::{FileChain, exchange};
 use crate::error::LogError;
 use crate::fs::{File, Salvaging};
+use crate::index::{ChecksumReader, Listing};
 use crate::log::{Log, LogOptions};
-use crate::read::{LogReader, is_as_written, is_good};
+use crate::read::{BatchChecks, LogReader, is_as_written};
 use crate::segment::{BadRange, Damage, Segment, Walk, WalkStep};
 
 /// The copy while it is written. A start removes it like every `.tmp` file.
@@ -84,7 +91,7 @@ pub fn repair(
     let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
     let file = Salvaging::of(segment.file().map_err(failed)?);
     let path = partition_dir.path.join(REPAIR_FILE);
-    let output = Output::create(&*partition_dir.fs, &path, options.index_interval_bytes);
+    let output = Output::create(&segment, &path, options.index_interval_bytes);
     let mut copy = SegmentCopy {
         reader,
         segment: &segment,
@@ -92,6 +99,9 @@ pub fn repair(
         end_offset,
         is_compacted: options.compaction.is_some(),
         output: output.map_err(failed)?,
+        listed: ChecksumReader::new(segment.checksums()),
+        theirs: Vec::new(),
+        compared_end: reader.local_start(),
         restored: 0,
         missing: Vec::new(),
     };
@@ -175,6 +185,10 @@ struct SegmentCopy<'a> {
     end_offset: Offset,
     is_compacted: bool,
     output: Output,
+    listed: ChecksumReader<'a>,
+    /// The headers that another replica has last sent for a comparison. It has no others below `compared_end`.
+    theirs: Vec<BatchHeader>,
+    compared_end: Offset,
     /// The number of offsets in batches of other replicas.
     restored: u64,
     /// The ranges that stay damaged.
@@ -191,6 +205,7 @@ impl SegmentCopy<'_> {
         let (segment, file, end) = (self.segment, self.file, self.segment.visible());
         let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
         let (epochs, mut buffer) = (self.reader.epochs(), Vec::new());
+        let mut checks = BatchChecks::new(segment, file, &epochs);
         let mut walk = Walk::new(file, 0, end, segment.base_offset());
         while walk.expected() < self.end_offset {
             if !goes_on() {
@@ -198,8 +213,11 @@ impl SegmentCopy<'_> {
             }
             let damage = Damage { from: walk.expected(), position: walk.position() };
             if let WalkStep::Batch(found) = walk.step().map_err(failed)?
-                && is_good(file, &found, &epochs, &mut buffer).map_err(failed)?
+                && checks.is_good(&found, &mut buffer).map_err(failed)?
             {
+                if checks.listed.compare(&found.header).map_err(failed)? == Listing::Unlisted {
+                    self.compare_unlisted(&found.header, find)?;
+                }
                 let fill = |target: &mut Vec<u8>| {
                     target.extend_from_slice(&buffer);
                     found.header
@@ -216,6 +234,36 @@ impl SegmentCopy<'_> {
             walk = Walk::new(file, position, end, next_good);
         }
         Ok(self.output.finish(segment).map_err(failed)?)
+    }
+
+    /// Fails if another replica has other records in the place of a batch that the checksum list lacks. The state of the
+    /// producers may then contain a foreign batch, too.
+    fn compare_unlisted(
+        &mut self,
+        ours: &BatchHeader,
+        find: FindRecords<'_>,
+    ) -> Result<(), RepairError> {
+        let at = ours.base_offset;
+        if at >= self.compared_end {
+            let found = find(BadRange { from: at, next_good: self.end_offset });
+            let batches = BatchReader::new(found.unwrap_or_default()).map_while(Result::ok);
+            let intact = batches.take_while(|batch| batch.verify_checksum().is_ok());
+            self.theirs = intact.map(|batch| batch.header).collect();
+            self.compared_end =
+                self.theirs.last().map_or(self.end_offset, BatchHeader::next_offset);
+        }
+        let place = self.theirs.partition_point(|theirs| theirs.last_offset() < at);
+        let differs = |theirs: &BatchHeader| {
+            let is_comparable = theirs.base_offset <= at
+                && theirs.leader_epoch == ours.leader_epoch
+                && is_as_written(theirs)
+                && is_as_written(ours);
+            is_comparable && (theirs.base_offset != at || theirs.crc != ours.crc)
+        };
+        if self.theirs.get(place).is_some_and(differs) {
+            return Err(RepairError::Misfit { at, reason: "they have other records" });
+        }
+        Ok(())
     }
 
     /// Writes the batches of other replicas instead of the damaged `bytes`, which had the offsets of `range`.
@@ -244,10 +292,8 @@ impl SegmentCopy<'_> {
                     // The size of the missing batches is unknown, and so are all later positions.
                     unreplaced.start = unreplaced.end;
                 }
-                if self.may_be_compacted(&batch.header)
-                    && !self.was_stored(&batch, &unreplaced).map_err(failed)?
-                {
-                    let reason = "the two logs may be compacted differently";
+                if !self.is_same(&batch, &unreplaced).map_err(failed)? {
+                    let reason = "this log had other batches there, or is compacted differently";
                     return Err(RepairError::Misfit { at, reason });
                 }
                 self.leave_out(at, batch.header.base_offset).map_err(failed)?;
@@ -268,6 +314,17 @@ impl SegmentCopy<'_> {
             return Ok(self.keep_damaged(range, bytes).map_err(failed)?);
         }
         Ok(self.leave_out(at, range.next_good).map_err(failed)?)
+    }
+
+    /// Whether this log had `batch` at the start of the damaged `bytes`.
+    fn is_same(&mut self, batch: &Batch, bytes: &Range<u64>) -> io::Result<bool> {
+        Ok(match self.listed.compare(&batch.header)? {
+            Listing::Listed => true,
+            Listing::Contradicted => false,
+            Listing::Unlisted => {
+                !self.may_be_compacted(&batch.header) || self.was_stored(batch, bytes)?
+            }
+        })
     }
 
     /// Whether compaction may have changed this batch in the other log or in this log.
@@ -314,8 +371,21 @@ impl SegmentCopy<'_> {
         if from == next_good {
             return Ok(());
         }
-        self.missing.push(BadRange { from, next_good });
+        self.note_missing(BadRange { from, next_good })?;
         self.output.push_damaged(&[0; HEADER_BYTES])
+    }
+
+    /// Keeps the entries of the checksum list for a range that stays damaged, so that foreign bytes in it never count.
+    fn note_missing(&mut self, range: BadRange) -> io::Result<()> {
+        self.missing.push(range);
+        let mut at = range.from;
+        while at < range.next_good
+            && let Some(listed) = self.listed.entry_at(at)?
+        {
+            self.output.checksums.add(listed);
+            at = listed.next_offset();
+        }
+        Ok(())
     }
 
     /// Copies bytes that no replica can replace: an operator may still recover records from them.
@@ -323,7 +393,7 @@ impl SegmentCopy<'_> {
         if range.from == range.next_good {
             return Ok(());
         }
-        self.missing.push(range);
+        self.note_missing(range)?;
         // Fail on an I/O error: it may pass, and then these bytes are the only copy.
         let file = self.segment.file()?;
         let (mut position, mut buffer) = (bytes.start, Vec::new());

@@ -79,7 +79,7 @@ impl Rewrite {
     /// one, `segment` is the one that is read. Calls `pace` for each batch.
     pub(super) fn segment(
         &mut self,
-        source: &mut Source,
+        source: &mut Source<'_>,
         segment: &Segment,
         rules: &Rules<'_>,
         to: (&mut Output, &Segment),
@@ -135,7 +135,7 @@ impl Rewrite {
     pub(super) fn records(
         &mut self,
         batch: &Batch,
-        source: &Source,
+        source: &Source<'_>,
     ) -> Result<Option<Records>, CompactionError> {
         if batch.header.record_count <= 0 {
             return Ok(None);
@@ -151,7 +151,7 @@ impl Rewrite {
         segment: &Segment,
         rules: &Rules<'_>,
         sum: &mut CompactionStats,
-        source: &Source,
+        source: &Source<'_>,
     ) -> Result<(Remainder, Option<Records>), CompactionError> {
         let header = &batch.header;
         let content = rules.aborts.content_of(header);
@@ -215,7 +215,7 @@ impl Rewrite {
         segment: &Segment,
         rules: &Rules<'_>,
         sum: &mut CompactionStats,
-        source: &Source,
+        source: &Source<'_>,
     ) -> Result<Remainder, CompactionError> {
         self.stays.clear();
         let expired = has_expired(header, segment, rules);

@@ -191,7 +191,9 @@ impl Run<'_> {
         }
         let (known, raised) = (shared.compaction_progress(), shared.compaction_progress().max(to));
         if raised != known {
-            if let Err(error) = raised.save(&*shared.partition_dir.fs, &shared.partition_dir.path) {
+            let partition_dir = &shared.partition_dir;
+            let tag = partition_dir.tag(Offset::ZERO);
+            if let Err(error) = raised.save(&*partition_dir.fs, &partition_dir.path, tag) {
                 // Release the exchange lock first: `is_closed` takes the writer's lock, and the writer may be waiting
                 // for this one (deadlock).
                 drop(exclusive);
@@ -219,8 +221,7 @@ impl Run<'_> {
         shared.dir.before_write()?;
         let chain = FileChain::new(&shared.partition_dir, first.base_offset(), next);
         let path = chain.cleaned();
-        let output =
-            Output::create(&*shared.partition_dir.fs, &path, self.options.index_interval_bytes);
+        let output = Output::create(first, &path, self.options.index_interval_bytes);
         let mut output = output.map_err(|error| self.write_failed(&path, error))?;
         let read_before = self.sum.read_bytes;
         let written = self.write_group(group, first, rules, &mut output, pace);

@@ -1,6 +1,6 @@
 //! Reads the batches of a closed segment in order and verifies each.
 //!
-//! Compaction replaces the only copy on this disk by what it reads, so damaged or discontinuous batches must stop it.
+//! Compaction replaces the only copy on this disk by what it reads, so damaged, foreign or discontinuous batches must stop it.
 
 use std::io;
 use std::path::PathBuf;
@@ -12,12 +12,14 @@ use thalweg_protocol::batch::{Batch, BatchHeader, HEADER_BYTES};
 
 use super::error::CompactionError;
 use crate::fs::File;
+use crate::index::ChecksumReader;
 use crate::segment::{LocatedBatch, Segment, continues};
 
 /// The size of one read.
 const PIECE_BYTES: usize = 1024 * 1024;
 
-pub(super) struct Source {
+pub(super) struct Source<'a> {
+    listed: ChecksumReader<'a>,
     file: Arc<dyn File>,
     path: PathBuf,
     position: u64,
@@ -27,8 +29,8 @@ pub(super) struct Source {
     ahead: Bytes,
 }
 
-impl Source {
-    pub(super) fn open(segment: &Segment) -> Result<Self, CompactionError> {
+impl<'a> Source<'a> {
+    pub(super) fn open(segment: &'a Segment) -> Result<Self, CompactionError> {
         let path = segment.log_path();
         let file =
             segment.file_to_read().map_err(|error| CompactionError::io("read", &path, error))?;
@@ -37,7 +39,8 @@ impl Source {
             let reason = format!("offsets {} to {} are damaged", range.from, range.next_good);
             return Err(CompactionError::Corrupt { path, position: 0, reason });
         }
-        Ok(Self { file, path, position: 0, end, expected, ahead: Bytes::new() })
+        let listed = ChecksumReader::new(segment.checksums());
+        Ok(Self { listed, file, path, position: 0, end, expected, ahead: Bytes::new() })
     }
 
     /// Moves to the batch at `found`, which must be in this segment.
@@ -71,6 +74,10 @@ impl Source {
         self.fill(header.total_bytes())?;
         let batch = Batch::decode(&self.ahead).map_err(|it| self.corrupt(&it))?;
         batch.verify_checksum().map_err(|it| self.corrupt(&it))?;
+        let admitted = self.listed.admits(&header);
+        if !admitted.map_err(|error| CompactionError::io("read", &self.path, error))? {
+            return Err(self.corrupt(&"the segment's checksum list has another batch there"));
+        }
         if header.attributes.is_lost() {
             let (from, next) = (header.base_offset, header.next_offset());
             return Err(self.corrupt(&format_args!("offsets {from} to {next} are lost")));

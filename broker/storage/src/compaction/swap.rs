@@ -157,6 +157,7 @@ fn new_segment(
     let newest = output.index.newest().map_or(TimestampMs::NONE, |entry| entry.timestamp);
     let last_append = group.iter().map(|segment| segment.last_append()).max();
     segment.record_times(newest, last_append.unwrap_or(TimestampMs::NONE));
+    segment.checksums().take_over(&output.checksums);
     hold_index(&segment, output.index);
     Ok(segment)
 }
@@ -201,6 +202,7 @@ fn rename_files(
     sync()?;
     new.slot().rename(&chain.log())?;
     sync()?;
+    new.checksums().install(new.path(FileKind::Checksums));
     new.flush_indexes();
     new.save_aborts(chain.end);
     for old in group {

@@ -5,6 +5,7 @@
 //!     8  8   the length of that part in bytes
 //!    16  8   no transaction that is open at that offset begins below this one
 //!    24  24  entry: producer id 8, first offset 8, offset of the marker 8
+//!   end  4   only in version 2: the tag of the file
 //! ```
 //!
 //! This is the content of a checkpoint. Kafka's `.txnindex` is not used, because it cannot show that it is incomplete.
@@ -12,10 +13,11 @@
 use thalweg_protocol::{Offset, ProducerId};
 
 use crate::producer::Abort;
+use crate::state::FileTag;
 use crate::state::checkpoint::{self, CheckpointFormat, Damage};
 
 const FORMAT: CheckpointFormat =
-    CheckpointFormat { tag: *b"ABRT", version: 1, bytes_max: AbortedFile::BYTES_MAX };
+    CheckpointFormat { tag: *b"ABRT", version: 2, bytes_max: AbortedFile::BYTES_MAX };
 
 /// The content of an `.aborted` file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +30,8 @@ pub struct AbortedFile {
     pub open_from: Offset,
     /// Ordered by the offsets of their markers.
     pub aborts: Vec<Abort>,
+    /// `None` in version 1, which releases up to 0.3.0 wrote.
+    pub tag: Option<FileTag>,
 }
 
 impl AbortedFile {
@@ -38,11 +42,20 @@ impl AbortedFile {
         let head = [self.end.get(), self.bytes.cast_signed(), self.open_from.get()];
         let entry = |it: &Abort| [it.producer.get(), it.first_offset.get(), it.marker_offset.get()];
         let numbers = head.into_iter().chain(self.aborts.iter().flat_map(entry));
-        checkpoint::encode(&FORMAT, &numbers.flat_map(i64::to_be_bytes).collect::<Vec<_>>())
+        let mut content: Vec<u8> = numbers.flat_map(i64::to_be_bytes).collect();
+        content.extend(self.tag.iter().flat_map(|tag| tag.get().to_be_bytes()));
+        let version = if self.tag.is_some() { FORMAT.version } else { 1 };
+        checkpoint::encode(&CheckpointFormat { version, ..FORMAT }, &content)
     }
 
     pub fn decode(file: &[u8]) -> Result<Self, Damage> {
-        let content = checkpoint::decode(&FORMAT, file)?.content;
+        let decoded = checkpoint::decode(&FORMAT, file)?;
+        let (content, tag) = match decoded.content.split_last_chunk() {
+            Some((content, tag)) if decoded.version > 1 => {
+                (content, Some(FileTag::new(u32::from_be_bytes(*tag))))
+            }
+            _ => (decoded.content.as_slice(), None),
+        };
         let (numbers, spare) = content.as_chunks::<8>();
         let (rows, spare_numbers) = numbers.as_chunks::<3>();
         let mut rows = rows.iter().map(|row| row.map(i64::from_be_bytes));
@@ -69,6 +82,6 @@ impl AbortedFile {
             });
         }
         let (end, open_from) = (Offset::new(end), Offset::new(open_from));
-        Ok(Self { end, bytes: bytes.cast_unsigned(), open_from, aborts })
+        Ok(Self { end, bytes: bytes.cast_unsigned(), open_from, aborts, tag })
     }
 }

@@ -5,11 +5,15 @@
 //! index file is counted, but never fails an append.
 //!
 //! `aborted.rs` is the format of the third index, that of aborted transactions. Its entries are no hints. `keys.rs` is
-//! the format of the key index, which `search/` builds and uses.
+//! the format of the key index, which `search/` builds and uses. `checksum_list.rs` records which batches belong to the
+//! segment.
 //!
 //! Invariants: the entries in memory continue those in the file; both rise from entry to entry.
 
 mod aborted;
+mod checksum_entry;
+mod checksum_list;
+mod checksum_reader;
 mod file;
 mod keys;
 mod offset;
@@ -17,6 +21,9 @@ mod sparse;
 mod time;
 
 pub use aborted::AbortedFile;
+pub use checksum_entry::{ChecksumFormat, ListedBatch};
+pub(crate) use checksum_list::{BLOCK_ENTRIES, ChecksumList};
+pub(crate) use checksum_reader::{ChecksumReader, Listing};
 pub(crate) use file::{IndexFile, search, search_nonblocking};
 pub(crate) use keys::{BucketSlot, RUN_HEADER_BYTES, SLOT_BYTES};
 pub use keys::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use thalweg_protocol::TimestampMs;
 
 use crate::fs::BLOCK_BYTES;
-use crate::index::TimeEntry;
+use crate::index::{ListedBatch, TimeEntry};
 use crate::segment::{LocatedBatch, PreparationRequest, RESERVE_FIRST_BYTES, Segment, total_bytes};
 
 /// The largest number of bytes reserved at once.
@@ -54,7 +54,7 @@ impl ActiveSegment {
         }
     }
 
-    /// Records the timestamps of a batch written at the current position, and adds an index entry if one is due.
+    /// Records the checksum and the timestamps of a batch written at the current position, and adds an index entry if one is due.
     pub(crate) fn record_batch(
         &mut self,
         found: &LocatedBatch,
@@ -66,6 +66,7 @@ impl ActiveSegment {
         if header.max_timestamp > self.newest.timestamp {
             self.newest = TimeEntry { timestamp: header.max_timestamp, relative };
         }
+        self.segment.checksums().add(ListedBatch::of(header));
         self.first_append.get_or_insert(now);
         self.segment.record_times(header.max_timestamp, now);
         if self.since_entry > u64::from(interval_bytes) {

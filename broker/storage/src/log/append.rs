@@ -68,13 +68,13 @@ impl Log {
         epoch: LeaderEpoch,
         now: TimestampMs,
     ) -> (BatchHeader, [u8; HEADER_BYTES]) {
-        let mut header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
         if self.options.timestamp_type == TimestampType::CreateTime {
+            let header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
             return (header, header.encode());
         }
-        header.max_timestamp = now;
-        header.attributes = header.attributes.with_log_append_time();
-        (header, stamped_head(batch.bytes(), base_offset, epoch, now))
+        // The time changes the checksum, too.
+        let head = stamped_head(batch.bytes(), base_offset, epoch, now);
+        (BatchHeader::decode(&head).expect("the header of a checked batch is valid"), head)
     }
 
     /// Publishes a producer's batch that was written, and returns the result for the producer.

@@ -116,7 +116,8 @@ impl Log {
             return Ok(());
         }
         let path = self.path_of(end, FileKind::Snapshot);
-        let (fs, bytes) = (&*self.shared.partition_dir.fs, producers.encode_snapshot());
+        let fs = &*self.shared.partition_dir.fs;
+        let bytes = producers.encode_tagged(self.shared.partition_dir.tag(end).get());
         self.shared.dir.with_reserve(is_full, || checkpoint::replace_file(fs, &path, &bytes))
     }
 }

@@ -212,6 +212,7 @@ impl Log {
         let reader = self.reader();
         let folder = self.shared.partition_dir.path.clone();
         reader.sync().map_err(|error| self.failed("sync", &folder, error))?;
+        reader.save_checksums();
         for segment in self.shared.segments.load().as_slice() {
             segment.slot().close();
         }
@@ -236,7 +237,7 @@ impl Log {
         }
         let path = self.path_of(end, FileKind::Snapshot);
         let fs = &*self.shared.partition_dir.fs;
-        let bytes = self.producers.encode_snapshot();
+        let bytes = self.producers.encode_tagged(self.shared.partition_dir.tag(end).get());
         drop(fs.remove(&path));
         let written = fs.create(&path).and_then(|file| file.write_at(0, &[&bytes]));
         if written.is_err() {

@@ -17,7 +17,7 @@ use crate::fs::is_full;
 use crate::log_dir::LoweredPoints;
 use crate::producer::{AfterTruncation, ProducerTable};
 use crate::segment::{AbortedIndex, PartitionDir, Segment, Segments};
-use crate::state::{COMPACTION_FILE, CompactionProgress, EpochTable, FileKind};
+use crate::state::{CompactionProgress, EpochTable, FileKind};
 
 /// An empty file: a truncation was interrupted. The names in the folder may not be on stable storage, and neither the mark
 /// of the log start nor the epochs may match the segments.
@@ -271,9 +271,11 @@ impl Log {
     ) -> Result<(), LogError> {
         let shared = &self.shared;
         if shared.compaction_progress() != to {
-            let (format, content) = to.encode();
-            let path = shared.partition_dir.path.join(COMPACTION_FILE);
-            shared.dir.write_checkpoint(&path, &format, &content)?;
+            let PartitionDir { fs, path, .. } = &*shared.partition_dir;
+            let tag = shared.partition_dir.tag(Offset::ZERO);
+            to.save_by(&**fs, path, tag, |file, format, content| {
+                shared.dir.write_checkpoint(file, format, content)
+            })?;
             shared.set_compaction_progress(to);
         }
         Ok(())

@@ -25,6 +25,7 @@ use super::reclaim::Reclaiming;
 use super::truncation_plan::SealedAt;
 use crate::error::LogError;
 use crate::fs::{BLOCK_BYTES, File, is_full};
+use crate::index::{ChecksumReader, ListedBatch};
 use crate::segment::{
     Damage, IndexBuilder, LocatedBatch, Lookup, Segment, Segments, Walk, WalkStep, is_intact,
 };
@@ -144,7 +145,10 @@ impl Log {
         let (fs, aside) = (&partition_dir.fs, checkpoint::aside(&path));
         let mut index = IndexBuilder::new(self.options.index_interval_bytes.into());
         let written = fs.create(&aside).and_then(|target| {
-            let add = |batch: &LocatedBatch| index.add(&piece, batch);
+            let add = |batch: &LocatedBatch| {
+                index.add(&piece, batch);
+                piece.checksums().add(ListedBatch::of(&batch.header));
+            };
             if !copy_intact(former, first, end, &*target, add)? {
                 return Ok(false);
             }
@@ -219,10 +223,13 @@ fn copy_intact(
     let (file, bytes) = (source.file_to_read()?, source.visible());
     let mut walk = Walk::new(&*file, first.position, bytes, first.header.base_offset);
     let (mut batch, mut pending, mut written) = (Vec::new(), Vec::new(), 0);
+    let mut listed = ChecksumReader::new(source.checksums());
     loop {
         let here = Damage { from: walk.expected(), position: walk.position() };
         match walk.step()? {
-            WalkStep::Batch(found) if is_intact(&*file, &found, &mut batch)? => {
+            WalkStep::Batch(found)
+                if is_intact(&*file, &found, &mut batch)? && listed.admits(&found.header)? =>
+            {
                 add(&LocatedBatch { position: found.position - first.position, ..found });
                 pending.extend_from_slice(&batch);
             }

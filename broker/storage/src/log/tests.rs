@@ -16,6 +16,7 @@ use crate::fs::sim::{Crash, SimDisk, Survivors};
 use crate::*;
 
 mod deletion;
+mod foreign;
 mod full_disk;
 mod half_done;
 mod idle;
@@ -421,6 +422,8 @@ fn wrong_last_offset_with_valid_checksum_is_reported() {
     let file = it.disk.open(&it.path(0, FileKind::Log)).unwrap();
     let mut batch = vec![0; usize::try_from(position).unwrap()];
     file.read_at(position, &mut batch).unwrap();
+    // The checksum list would show the end of the batch.
+    it.reader().segments().get(0).unwrap().checksums().close();
     batch[23..27].copy_from_slice(&1_000_i32.to_be_bytes());
     let crc = thalweg_protocol::batch::checksum(&batch);
     batch[17..21].copy_from_slice(&crc.to_be_bytes());

@@ -50,9 +50,10 @@ impl SealedAt {
         self.with_indexes(self.segment.sealed(self.bytes))
     }
 
-    /// Gives `segment`, which has the new size, the index entries of its batches.
+    /// Gives `segment`, which has the new size, the index entries and the checksum list of its batches.
     pub(super) fn with_indexes(&self, segment: Segment) -> Segment {
         let visible = self.bytes;
+        segment.checksums().take_over(self.segment.checksums());
         segment.offsets_mut().copy_from(&self.segment.offsets());
         segment.times_mut().copy_from(&self.segment.times());
         segment

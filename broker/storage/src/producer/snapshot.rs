@@ -17,7 +17,7 @@
 //!
 //! The first row describes the log. Its producer id is the *discarded end*, or -1 if that is unknown. Its sequence and
 //! timestamp are -1, its last offset is that of the newest marker, and its last field is the lowest offset that was ever
-//! aborted. Kafka also writes rows without a batch, but with a timestamp.
+//! aborted. In a file, its number is the tag of that file. Kafka also writes rows without a batch, but with a timestamp.
 
 use thalweg_foundation::defects::{self, Defect};
 use thalweg_protocol::{
@@ -92,7 +92,24 @@ impl ProducerTable {
     /// # Panics
     /// With more than 2^31 rows, far above every limit on producers.
     pub fn encode_snapshot(&self) -> Vec<u8> {
-        let rows = self.rows();
+        self.encode_with(NO_NUMBER)
+    }
+
+    /// Encodes a snapshot that is valid only in the place of `tag`.
+    pub(crate) fn encode_tagged(&self, tag: u32) -> Vec<u8> {
+        self.encode_with(number_of(tag))
+    }
+
+    /// `None` if the snapshot is damaged or has another tag. Releases up to 0.3.0 wrote no tags.
+    pub(crate) fn decode_tagged(bytes: &[u8], tag: u32) -> Option<Self> {
+        let table = Self::decode_snapshot(bytes).ok()?;
+        let first = Cursor { left: bytes.get(HEAD_BYTES + 4..)? }.row(0).ok();
+        let number = first.filter(Row::describes_log).map_or(NO_NUMBER, |row| row.number);
+        [NO_NUMBER, number_of(tag)].contains(&number).then_some(table)
+    }
+
+    fn encode_with(&self, tag: TransactionNumber) -> Vec<u8> {
+        let rows = self.rows(tag);
         let mut bytes = Vec::with_capacity(HEAD_BYTES + 4 + rows.len() * ROW_BYTES + TAIL_BYTES);
         let has_tail = self.has_origin_or_seal();
         bytes.extend(if has_tail { VERSION } else { KAFKA_VERSION }.to_be_bytes());
@@ -154,7 +171,7 @@ impl ProducerTable {
         Ok(table)
     }
 
-    fn rows(&self) -> Vec<Row> {
+    fn rows(&self, tag: TransactionNumber) -> Vec<Row> {
         let mut rows = Vec::new();
         if self.discarded_end.is_some()
             || self.has_transactions()
@@ -167,7 +184,7 @@ impl ProducerTable {
                 last_offset: self.newest_marker.filter(|offset| *offset >= Offset::ZERO),
                 offset_delta: 0,
                 appended: TimestampMs::NONE,
-                number: NO_NUMBER,
+                number: tag,
                 first_offset: self.first_aborted,
             });
         }
@@ -226,6 +243,11 @@ impl ProducerTable {
             None => {}
         }
     }
+}
+
+/// Negative, so that Kafka does not take it for the epoch of a coordinator.
+const fn number_of(tag: u32) -> TransactionNumber {
+    TransactionNumber::new(tag.cast_signed() | i32::MIN)
 }
 
 /// The CRC-32C of everything after the version and the checksum.

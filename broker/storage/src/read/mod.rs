@@ -2,6 +2,7 @@
 //! replicas, for scrubs and syncs.
 
 mod aborts;
+mod checksums;
 mod journaled;
 mod log_slice;
 mod pieces;
@@ -31,5 +32,5 @@ pub use scrub::{ScrubPosition, ScrubResult};
 pub use segment_pin::SegmentPin;
 pub use time_lookup::TimedOffset;
 pub(crate) use unstable::Unstable;
-pub(crate) use verify::is_good;
+pub(crate) use verify::BatchChecks;
 pub(crate) use visit::visit;

@@ -5,10 +5,8 @@ use std::io;
 
 use thalweg_protocol::batch::BatchHeader;
 
-use super::verify::after_intact;
-use crate::fs::File;
+use super::verify::BatchChecks;
 use crate::segment::{Damage, LocatedBatch};
-use crate::state::EpochTable;
 
 /// The size of one read, unless a batch is larger. The piece stays in the processor's cache.
 const PIECE_BYTES: usize = 128 * 1024;
@@ -23,13 +21,12 @@ thread_local! {
 
 /// Reads the batches from `first` up to the byte `end` in pieces. Returns the first damaged batch.
 pub(super) fn first_damage_in_pieces(
-    file: &dyn File,
+    checks: &mut BatchChecks<'_>,
     first: &LocatedBatch,
     end: u64,
-    epochs: &EpochTable,
 ) -> io::Result<Option<Damage>> {
     let mut buffer = BUFFER.take();
-    let found = verify(file, first, end, epochs, &mut buffer);
+    let found = verify(checks, first, end, &mut buffer);
     if buffer.len() <= KEPT_BYTES_MAX {
         BUFFER.set(buffer);
     }
@@ -37,10 +34,9 @@ pub(super) fn first_damage_in_pieces(
 }
 
 fn verify(
-    file: &dyn File,
+    checks: &mut BatchChecks<'_>,
     first: &LocatedBatch,
     end: u64,
-    epochs: &EpochTable,
     buffer: &mut Vec<u8>,
 ) -> io::Result<Option<Damage>> {
     let mut next = Damage { from: first.header.base_offset, position: first.position };
@@ -51,13 +47,13 @@ fn verify(
         let batch_bytes = BatchHeader::decode(&buffer[..held]).map_or(0, |it| it.total_bytes());
         let wanted = batch_bytes.max(PIECE_BYTES).max(held).min(left);
         buffer.resize(buffer.len().max(wanted), 0);
-        let read = file.read_at(next.position + held as u64, &mut buffer[held..wanted])?;
+        let read = checks.file.read_at(next.position + held as u64, &mut buffer[held..wanted])?;
         if read == 0 {
             // The next batch is not intact, although no more of it can be read.
             return Ok(Some(next));
         }
         let filled = held + read;
-        let after = after_intact(&buffer[..filled], next, epochs);
+        let after = checks.after_good(&buffer[..filled], next)?;
         let intact = usize::try_from(after.position - next.position).map_err(io::Error::other)?;
         buffer.copy_within(intact..filled, 0);
         (held, next) = (filled - intact, after);

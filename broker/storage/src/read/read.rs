@@ -22,7 +22,7 @@ use super::log_slice::LogSlice;
 use super::pieces::first_damage_in_pieces;
 use super::reader::LogReader;
 use super::segment_pin::SegmentPin;
-use super::verify::{first_damage, first_damage_in_file, has_right_epoch, is_good};
+use super::verify::{BatchChecks, has_right_epoch};
 use crate::error::ReadError;
 use crate::fs::{self, File, Resident, Salvaging, would_block};
 use crate::log_dir::LogDir;
@@ -482,7 +482,7 @@ impl SegmentRead<'_> {
             if self.is_too_long(first.end() - first.position) {
                 return Ok(InSegment::TooLong);
             }
-            if !is_good(file, &first, self.epochs, &mut Vec::new())? {
+            if !BatchChecks::new(segment, file, self.epochs).is_good(&first, &mut Vec::new())? {
                 let damage = Damage { from: header.base_offset, position: first.position };
                 return self.read_around(file, damage);
             }
@@ -520,6 +520,7 @@ impl SegmentRead<'_> {
         let map = self.segment.map(position, length)?;
         let at = usize::try_from(position).map_err(io::Error::other)?;
         let count = usize::try_from(length).map_err(io::Error::other)?;
+        let mut checks = BatchChecks::new(self.segment, file, self.epochs);
         let was_cold = file.may_block();
         let is_fresh = !was_cold && self.segment.is_fresh(position);
         // Spare followers that keep up the system calls: their bytes were just written.
@@ -528,7 +529,7 @@ impl SegmentRead<'_> {
         if was_cold {
             if let Err(error) = map.populate(at, count) {
                 // Find the batch with the unreadable page.
-                let damage = first_damage_in_file(file, first, last.end(), self.epochs)?;
+                let damage = checks.first_damage_in_file(first, last.end())?;
                 return self.read_around(file, damage.ok_or(error)?);
             }
         } else if !is_newest && !map.is_resident(at, count) {
@@ -540,10 +541,10 @@ impl SegmentRead<'_> {
         let (bytes, damage) = if self.bounds.copies || count < MAPPED_BYTES_MIN {
             let mut copy = vec![0; count];
             map.read(at, &mut copy)?;
-            let damage = if is_fresh { None } else { first_damage(&copy, first, self.epochs) };
+            let damage = if is_fresh { None } else { checks.first_damage(&copy, first)? };
             (Bytes::from(copy).into(), damage)
         } else {
-            let verify = || first_damage_in_pieces(file, first, last.end(), self.epochs);
+            let mut verify = || first_damage_in_pieces(&mut checks, first, last.end());
             let damage = if is_fresh { None } else { verify()? };
             (LogSlice::mapped(SegmentPin::new(self.segment, self.dir, map), at, count), damage)
         };

@@ -268,11 +268,11 @@ impl Shared {
         Ok(snapshots.map(|name| name.offset).collect())
     }
 
-    /// The snapshot at `offset`, unless it is missing or damaged.
+    /// The snapshot at `offset`, unless it is missing, damaged or from another place.
     pub(crate) fn read_snapshot_as_written(&self, offset: Offset) -> Option<ProducerTable> {
         let path = FileName::new(offset, FileKind::Snapshot).path(&self.partition_dir.path);
         let bytes = self.partition_dir.fs.read_small(&path, SNAPSHOT_BYTES_MAX).ok()?;
-        ProducerTable::decode_snapshot(&bytes).ok()
+        ProducerTable::decode_tagged(&bytes, self.partition_dir.tag(offset).get())
     }
 
     /// The snapshot at `offset`, without the open transactions whose markers compaction may have

@@ -8,9 +8,10 @@ use thalweg_protocol::batch::BatchHeader;
 use super::log_slice::LogSlice;
 use super::read::{Bounds, Read};
 use super::reader::LogReader;
-use super::verify::is_good;
+use super::verify::BatchChecks;
 use crate::error::ReadError;
 use crate::fs::{File, Salvaging};
+use crate::index::ChecksumReader;
 use crate::segment::{Damage, LocatedBatch, Lookup, Segment, is_intact};
 
 /// A bound above all offsets.
@@ -103,10 +104,12 @@ impl LogReader {
         Ok(self.bad_ranges().iter().any(|range| range.contains(offset)))
     }
 
-    /// Whether the batch that contains `offset` has a valid checksum, whatever its leader epoch.
+    /// Whether the batch that contains `offset` has a valid checksum and is not foreign, whatever its leader epoch.
     pub(crate) fn has_valid_checksum_at(&self, offset: Offset) -> Result<bool, ReadError> {
-        let is_valid =
-            self.look_up(offset, |_, file, found, _| is_intact(file, found, &mut Vec::new()));
+        let is_valid = self.look_up(offset, |segment, file, found, _| {
+            Ok(is_intact(file, found, &mut Vec::new())?
+                && ChecksumReader::new(segment.checksums()).admits(&found.header)?)
+        });
         Ok(is_valid? == Some(true))
     }
 
@@ -118,7 +121,8 @@ impl LogReader {
         found: &LocatedBatch,
         end_offset: Offset,
     ) -> io::Result<bool> {
-        let is_good = is_good(file, found, &self.epochs(), &mut Vec::new())?;
+        let epochs = self.epochs();
+        let is_good = BatchChecks::new(segment, file, &epochs).is_good(found, &mut Vec::new())?;
         if !is_good {
             let damage = Damage { from: found.header.base_offset, position: found.position };
             segment.quarantine_damage(file, damage, segment.visible(), end_offset)?;

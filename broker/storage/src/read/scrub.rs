@@ -1,8 +1,9 @@
 //! Scrubbing: finds damage before a reader does. Checks all segments batch by batch, in small pieces.
 //!
 //! Covers what is on stable storage, also in the active segment. Each header must continue the one before, each
-//! checksum must match, and each leader epoch must be that of its offset. A damaged range is recorded: reads of it
-//! return an error with the next good offset. Everything else continues, and no data is removed.
+//! batch must pass the checks of `verify.rs`. A damaged range is recorded: reads of it return an error with the next
+//! good offset. Everything else continues, and no data is removed. A segment without damage gets the entries that its
+//! checksum list lacks.
 //!
 //! Never takes the writer's lock. Removes from the page cache what it loaded, so that old segments do not displace the
 //! data that readers use.
@@ -12,9 +13,10 @@ use std::io;
 use thalweg_protocol::Offset;
 
 use super::reader::LogReader;
-use super::verify::is_good;
+use super::verify::BatchChecks;
 use crate::error::ReadError;
 use crate::fs::{File, Salvaging};
+use crate::index::Listing;
 use crate::segment::{BadRange, Damage, LocatedBatch, Segment, Walk, WalkStep};
 use crate::state::EpochTable;
 
@@ -29,12 +31,14 @@ pub struct ScrubPosition {
     expected: Offset,
     /// The segment's identity. Compaction, repair and truncation replace a segment by another one of the same name.
     identity: u64,
+    /// Whether the checksum list lacks an earlier batch of the segment.
+    has_unlisted: bool,
 }
 
 impl ScrubPosition {
     /// The start of the segment with this base offset.
     pub(crate) const fn start_of(segment: Offset) -> Self {
-        Self { segment, position: 0, expected: segment, identity: 0 }
+        Self { segment, position: 0, expected: segment, identity: 0, has_unlisted: false }
     }
 }
 
@@ -110,9 +114,12 @@ impl Piece<'_> {
         let mut walk = Walk::new(self.file, start.position, end, start.expected);
         let mut buffer = Vec::new();
         let stop = self.end_offset.min(self.synced_end);
+        let mut checks = BatchChecks::new(self.segment, self.file, self.epochs);
+        let mut has_unlisted = start.has_unlisted;
         while walk.position() - start.position < bytes_max && walk.expected() < stop {
             let damage = match walk.step()? {
-                WalkStep::Batch(found) if is_good(self.file, &found, self.epochs, &mut buffer)? => {
+                WalkStep::Batch(found) if checks.is_good(&found, &mut buffer)? => {
+                    has_unlisted |= checks.listed.compare(&found.header)? == Listing::Unlisted;
                     continue;
                 }
                 WalkStep::Batch(found) => {
@@ -133,9 +140,21 @@ impl Piece<'_> {
             self.file.forget(start.position, self.done.bytes);
         }
         let (position, expected) = (walk.position(), walk.expected());
-        let next =
-            ScrubPosition { segment: base, position, expected, identity: self.segment.identity() };
+        let next = ScrubPosition {
+            segment: base,
+            position,
+            expected,
+            identity: self.segment.identity(),
+            has_unlisted,
+        };
         self.done.next = (position < end && expected < stop).then_some(next);
+        if self.done.next.is_none() && has_unlisted && self.segment.bad().all().is_empty() {
+            // If this fails, the next pass tries again.
+            drop(self.segment.complete_checksums(self.file, position));
+            if !was_resident {
+                self.file.forget(0, position);
+            }
+        }
         Ok(self.done)
     }
 

@@ -43,7 +43,9 @@ impl LogReader {
         if planted(Defect::PublishEndAfterSync) {
             return Ok(shared.ends.finish_sync(shared.ends.begin_sync()));
         }
-        Ok(shared.ends.finish_sync(pending))
+        let synced_end = shared.ends.finish_sync(pending);
+        self.save_due_checksums();
+        Ok(synced_end)
     }
 
     /// Syncs only these segments, and publishes nothing. After an error the directory is offline.

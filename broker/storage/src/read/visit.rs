@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use thalweg_protocol::Offset;
 
-use crate::segment::{LocatedBatch, Lookup, Segment, Segments, WalkStep};
+use crate::index::ChecksumReader;
+use crate::segment::{Damage, LocatedBatch, Lookup, Segment, Segments, WalkStep};
 
 /// Calls `visitor` with every batch that ends at or above `from` and begins below `log_end`, in order, until it returns
-/// `Break`. Damaged ranges are skipped, also those that the visitor records.
+/// `Break`. Damaged ranges are skipped, also those that the visitor records. A foreign batch is recorded as damaged.
 pub(crate) fn visit(
     segments: &Segments,
     from: Offset,
@@ -35,6 +36,7 @@ fn visit_segment(
     let mut from = from.max(segment.base_offset());
     let file = segment.file_to_read()?;
     let end = segment.visible();
+    let mut listed = ChecksumReader::new(segment.checksums());
     'find: while from < end_offset {
         let (first, mut walk) = match segment.find(&*file, from, end, end_offset)? {
             Lookup::Batch(first, walk) => (first, walk),
@@ -51,6 +53,10 @@ fn visit_segment(
                 return Ok(ControlFlow::Continue(()));
             }
             let damage = || segment.bad().containing(found.header.base_offset);
+            if damage().is_none() && !listed.admits(&found.header)? {
+                let foreign = Damage { from: found.header.base_offset, position: found.position };
+                segment.quarantine_damage(&*file, foreign, end, end_offset)?;
+            }
             if damage().is_none() && visitor(segment, &found).is_break() {
                 return Ok(ControlFlow::Break(()));
             }

@@ -80,6 +80,7 @@ impl Log {
         let partition_dir = Arc::new(PartitionDir {
             fs,
             files,
+            partition,
             path: folder,
             deleted: Arc::clone(dir.deleted_files()),
             has_had_damage: AtomicBool::new(false),
@@ -104,8 +105,9 @@ impl Log {
         let Recovered { segments, log_start, log_end, epochs, suspects, names_synced, mut report } =
             recovered.map_err(failed)?;
         report.finished_exchanges = finished_exchanges;
+        let tag = partition_dir.tag(Offset::ZERO);
         let compaction_progress =
-            CompactionProgress::load(&*partition_dir.fs, &partition_dir.path, log_end)
+            CompactionProgress::load(&*partition_dir.fs, &partition_dir.path, tag, log_end)
                 .map_err(failed)?;
         let shared = share(dir, partition, &partition_dir, segments, log_start, log_end, epochs);
         shared.set_compaction_progress(compaction_progress);
@@ -190,7 +192,13 @@ fn check_identity(dir: &LogDir, folder: &Path, partition: TopicPartition) -> Res
 
 /// Whether a file of this kind is useless without the log file of the same name.
 const fn goes_with_log(kind: FileKind) -> bool {
-    matches!(kind, FileKind::OffsetIndex | FileKind::TimeIndex | FileKind::TransactionIndex)
+    matches!(
+        kind,
+        FileKind::OffsetIndex
+            | FileKind::TimeIndex
+            | FileKind::Checksums
+            | FileKind::TransactionIndex
+    )
 }
 
 /// Lists the data files of the folder and the offsets of skipped damage, and deletes what is left

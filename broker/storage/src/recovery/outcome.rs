@@ -11,6 +11,7 @@ use super::decision::{Decision, Stop};
 use super::recover::{Progress, Recovery, SegmentOutcome, Stopped};
 use super::tail::{copy_aside, remove_old_tails, rewrite, set_aside};
 use crate::fs::File;
+use crate::segment::Segment;
 
 impl Recovery<'_> {
     pub(super) fn carry_out(
@@ -34,11 +35,13 @@ impl Recovery<'_> {
             }
             Decision::QuarantineToNextSegment => {
                 let next = at.next.unwrap_or(expected);
-                self.quarantine(&at.segment, expected, next);
+                self.quarantine(at.segment, expected, next);
                 ended = SegmentOutcome::NextSegment;
             }
             Decision::ResumeAtRecoveryPoint => {
-                self.quarantine(&at.segment, expected, self.point());
+                self.quarantine(at.segment, expected, self.point());
+                // The damaged bytes may hide batches above the recovery point, too.
+                self.report.may_have_lost_suffix |= self.stop == Stop::Crash && at.bytes > position;
                 self.log_end = self.point();
                 self.resumes = true;
             }
@@ -69,11 +72,25 @@ impl Recovery<'_> {
         at.builder.add_time();
         let newest = at.builder.newest();
         let closed = matches!(ended, SegmentOutcome::NextSegment);
+        if !closed || at.above_from.is_some() {
+            self.resume_checksums(at.segment, closed)?;
+        }
         at.segment.append_index(at.builder, closed);
         let largest = newest.map_or(TimestampMs::NONE, |entry| entry.timestamp);
         at.segment.record_times(largest, TimestampMs::NONE);
-        self.segments.push(Arc::new(at.segment));
+        self.segments.push(Arc::clone(at.segment));
         Ok(ended)
+    }
+
+    /// Adds the kept batches above the recovery point to the checksum list, which is a witness of how far the log was
+    /// synced, too.
+    fn resume_checksums(&mut self, segment: &Segment, is_closed: bool) -> io::Result<()> {
+        let is_active = !is_closed && !self.resumes;
+        let end = if is_active { self.log_end } else { Offset::new(i64::MAX) };
+        let listed_end = segment.checksums().resume(end)?;
+        self.report.may_have_lost_suffix |= !is_closed && listed_end > self.log_end;
+        segment.checksums().save(end);
+        Ok(())
     }
 
     /// Truncates `range` from the segment at `file_index` after copying it, and sets all later segments aside.

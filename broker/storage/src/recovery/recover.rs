@@ -15,9 +15,10 @@ use super::checkpointed_state::CheckpointedState;
 use super::decision::{After, Case, Decision, Next, Region, Seen, Stop, decide};
 use super::entry_point::start_walk;
 use crate::fs::File;
+use crate::index::{ChecksumReader, ListedBatch, Listing};
 use crate::segment::{
     BadRange, Damage, IndexBuilder, LocatedBatch, PartitionDir, Segment, Walk, WalkStep, damage_at,
-    is_intact, next_intact, total_bytes,
+    is_intact, next_good, next_intact, total_bytes,
 };
 use crate::state::{EpochTable, FileKind, FileName};
 
@@ -94,7 +95,8 @@ pub(super) enum SegmentOutcome {
 
 /// The walk of one segment.
 pub(super) struct Progress<'a> {
-    pub(super) segment: Segment,
+    pub(super) segment: &'a Arc<Segment>,
+    listed: ChecksumReader<'a>,
     pub(super) file: &'a dyn File,
     pub(super) bytes: u64,
     pub(super) next: Option<Offset>,
@@ -163,13 +165,15 @@ impl<'a> Recovery<'a> {
         };
         let next = self.files.get(file_index + 1).map(|file| file.base_offset);
         let segment = Segment::existing(self.partition_dir, base_offset, bytes, self.map_bytes)?;
+        let segment = Arc::new(segment);
         let file = segment.file()?;
         let known = next.map_or(self.synced, |next| next.min(self.synced));
         let start = start_walk(&segment, &*file, bytes, known)?;
         self.report.rebuilt_indexes += u64::from(start.rebuilds);
         let walk = start.walk;
         let mut progress = Progress {
-            segment,
+            segment: &segment,
+            listed: ChecksumReader::new(segment.checksums()),
             file: &*file,
             bytes,
             next,
@@ -187,14 +191,14 @@ impl<'a> Recovery<'a> {
         loop {
             let Some(damage) = self.next_damage(at)? else { continue };
             let WalkObstacle { bad, damage: Damage { from: expected, position } } = damage;
-            let good = if bad { good_after(at, position, expected)? } else { None };
+            let good = if bad { self.good_after(at, position, expected)? } else { None };
             let goes_on = good.map(|good| good.header.base_offset);
             let case = self.case(file_index, at, expected, bad, goes_on)?;
             let decision = decide(case);
             if decision == Decision::QuarantineToGood
                 && let Some(good) = good
             {
-                self.quarantine(&at.segment, expected, good.header.base_offset);
+                self.quarantine(at.segment, expected, good.header.base_offset);
                 let base = good.header.base_offset;
                 at.walk = Walk::new(at.file, good.position, at.bytes, base);
                 continue;
@@ -235,6 +239,10 @@ impl<'a> Recovery<'a> {
         if (is_above || !found.has_plausible_time()) && !at.has_valid_checksum(found)? {
             return Ok(false);
         }
+        let listing = at.listed.compare(header)?;
+        if listing == Listing::Contradicted {
+            return Ok(false);
+        }
         let (epoch, stored) =
             (header.leader_epoch, self.stored_epochs.epoch_at(header.base_offset));
         if is_above {
@@ -248,6 +256,9 @@ impl<'a> Recovery<'a> {
             }
             self.epoch_min = epoch;
             at.above_from.get_or_insert(found.position);
+            if listing == Listing::Unlisted {
+                at.segment.checksums().add(ListedBatch::of(header));
+            }
             self.report.kept_batches += 1;
             self.report.kept_bytes += total_bytes(header);
         } else if let Some(stored) = stored {
@@ -255,7 +266,7 @@ impl<'a> Recovery<'a> {
             // Either epoch may be the damaged value, and neither may cost the later batches.
             self.epoch_min = stored.min(epoch).max(LeaderEpoch::UNCHECKED);
         }
-        at.builder.add(&at.segment, found);
+        at.builder.add(at.segment, found);
         Ok(true)
     }
 
@@ -312,6 +323,22 @@ impl<'a> Recovery<'a> {
         })
     }
 
+    /// The next good batch of the segment after `position`.
+    fn good_after(
+        &self,
+        at: &Progress<'_>,
+        position: u64,
+        expected: Offset,
+    ) -> io::Result<Option<LocatedBatch>> {
+        let end_offset = at.next.unwrap_or(Offset::new(i64::MAX));
+        if self.stop == Stop::Crash && expected >= self.point() {
+            // The tail is truncated here in any case, and any intact batch in it may be a loss.
+            return next_intact(at.file, position + 1, at.bytes, expected, end_offset);
+        }
+        let damage = Damage { from: expected, position };
+        next_good(at.file, at.segment.checksums(), damage, at.bytes, end_offset)
+    }
+
     fn good_in_later_segments(&self, file_index: usize, expected: Offset) -> io::Result<bool> {
         for file in self.files.iter().skip(file_index + 1) {
             let any = Offset::new(i64::MAX);
@@ -332,16 +359,6 @@ impl<'a> Recovery<'a> {
         segment.aborted().set(None);
         self.report.bad_ranges.push(range);
     }
-}
-
-/// The next intact batch of the segment after `position`.
-fn good_after(
-    at: &Progress<'_>,
-    position: u64,
-    expected: Offset,
-) -> io::Result<Option<LocatedBatch>> {
-    let end_offset = at.next.unwrap_or(Offset::new(i64::MAX));
-    next_intact(at.file, position + 1, at.bytes, expected, end_offset)
 }
 
 /// Why the walk stopped.

@@ -66,7 +66,7 @@ pub(crate) fn remove_old_tails(partition_dir: &PartitionDir, latest: &[Offset]) 
 pub(crate) fn set_aside(partition_dir: &PartitionDir, base_offset: Offset) -> io::Result<()> {
     let path = |kind| FileName::new(base_offset, kind).path(&partition_dir.path);
     partition_dir.fs.rename(&path(FileKind::Log), &path(FileKind::TruncatedTail))?;
-    for kind in [FileKind::OffsetIndex, FileKind::TimeIndex] {
+    for kind in [FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::Checksums] {
         // If this fails, the next start deletes the index.
         drop(partition_dir.fs.remove(&path(kind)));
     }

@@ -12,8 +12,8 @@ use thalweg_protocol::batch::{Batch, BatchError, Scratch, UNCOMPRESSED_BYTES_MAX
 use super::target::Target;
 use crate::fs::{File, Salvaging};
 use crate::index::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
-use crate::read::is_good;
-use crate::segment::{KeyProgress, LocatedBatch, Walk, WalkStep, next_intact};
+use crate::read::BatchChecks;
+use crate::segment::{Damage, KeyProgress, LocatedBatch, Walk, WalkStep, next_good};
 
 /// A run of highly compressed batches ends once their records have this many times the size of a run.
 const UNCOMPRESSED_FACTOR_MAX: u64 = 8;
@@ -62,7 +62,9 @@ pub(super) fn append_run(
     if !was_resident {
         segment.end_freshness();
     }
-    let mut collector = Collector { target, file: &file, keys: Keys::default() };
+    let epochs = target.reader.epochs();
+    let checks = BatchChecks::new(segment, &file, &epochs);
+    let mut collector = Collector { target, file: &file, checks, keys: Keys::default() };
     let last = collector.collect(progress, run_bytes)?;
     let bytes_read = progress.position - start;
     if !was_resident {
@@ -90,6 +92,7 @@ pub(super) fn append_run(
 struct Collector<'a> {
     target: &'a Target<'a>,
     file: &'a dyn File,
+    checks: BatchChecks<'a>,
     keys: Keys,
 }
 
@@ -128,8 +131,7 @@ impl Collector<'_> {
     /// Returns false if the batch is damaged or lost.
     fn add(&mut self, found: &LocatedBatch) -> io::Result<bool> {
         let (header, mut bytes) = (&found.header, Vec::new());
-        let epochs = self.target.reader.shared.epochs.load();
-        let is_readable = is_good(self.file, found, &epochs, &mut bytes)?
+        let is_readable = self.checks.is_good(found, &mut bytes)?
             && !header.attributes.is_lost()
             && header.last_offset() < self.target.end_offset;
         let relative = self.target.segment.relative(header.base_offset).filter(|_| is_readable);
@@ -137,10 +139,12 @@ impl Collector<'_> {
         Ok(Batch::decode(&bytes.into()).and_then(|batch| self.keys.add(&batch, relative)).is_ok())
     }
 
-    /// The position and base offset of the next intact batch, or the end of the segment.
+    /// The position and base offset of the next good batch, or the end of the segment.
     fn after_damage(&self, damage: &KeyProgress, visible: u64) -> io::Result<(u64, Offset)> {
         let end_offset = self.target.end_offset;
-        let good = next_intact(self.file, damage.position + 1, visible, damage.next, end_offset)?;
+        let damage = Damage { from: damage.next, position: damage.position };
+        let list = self.target.segment.checksums();
+        let good = next_good(self.file, list, damage, visible, end_offset)?;
         Ok(good.map_or((visible, end_offset), |it| (it.position, it.header.base_offset)))
     }
 }

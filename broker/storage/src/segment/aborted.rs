@@ -13,6 +13,7 @@ use thalweg_protocol::Offset;
 use crate::fs::FileSystem;
 use crate::index::AbortedFile;
 use crate::producer::{Abort, Doubt};
+use crate::state::FileTag;
 
 /// An index with up to this many entries stays in memory.
 const RESIDENT_MAX: usize = 128;
@@ -98,9 +99,22 @@ impl AbortedSlot {
 
     /// Writes the index, which covers the segment up to the offset `end` and the length `bytes`. Does not sync, and
     /// ignores failures: a file that is missing or torn is rebuilt.
-    pub(super) fn save(&self, fs: &dyn FileSystem, path: &Path, end: Offset, bytes: u64) {
+    pub(super) fn save(
+        &self,
+        fs: &dyn FileSystem,
+        path: &Path,
+        tag: FileTag,
+        end: Offset,
+        bytes: u64,
+    ) {
         let file = self.with(|AbortedIndex { aborts, open_from, doubts, .. }| {
-            let file = || AbortedFile { end, bytes, open_from: *open_from, aborts: aborts.clone() };
+            let file = || AbortedFile {
+                end,
+                bytes,
+                open_from: *open_from,
+                aborts: aborts.clone(),
+                tag: Some(tag),
+            };
             doubts.is_empty().then(file)
         });
         let Some(file) = file.flatten() else { return };

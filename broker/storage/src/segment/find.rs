@@ -10,11 +10,10 @@ use std::io;
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{Offset, TimestampMs};
 
+use super::after_damage::next_good;
 use super::quarantine::BadRange;
 use super::segment::Segment;
-use super::walk::{
-    Damage, LocatedBatch, Walk, WalkStep, damage_at, is_intact, next_intact, total_bytes,
-};
+use super::walk::{Damage, LocatedBatch, Walk, WalkStep, damage_at, is_intact, total_bytes};
 use crate::fs::{File, would_block};
 use crate::index::{OffsetEntry, TimeEntry};
 
@@ -98,8 +97,8 @@ impl Segment {
             // The search for the next good batch reads the rest of the file.
             return Err(would_block());
         }
-        let Damage { from, position } = damage;
-        let good = next_intact(file, position + 1, end, from, end_offset)?;
+        let from = damage.from;
+        let good = next_good(file, self.checksums(), damage, end, end_offset)?;
         let next_good = good.map_or(end_offset, |found| found.header.base_offset);
         // Never empty, so that no later read accepts the damaged batch.
         let range = BadRange { from, next_good: next_good.max(from.next()) };
@@ -170,9 +169,8 @@ impl Segment {
                 }
                 WalkStep::End => break,
                 WalkStep::Bad => {
-                    let Damage { from, position } = damage_at(&walk)?;
                     let any = Offset::new(i64::MAX);
-                    let good = next_intact(file, position + 1, end, from, any)?;
+                    let good = next_good(file, self.checksums(), damage_at(&walk)?, end, any)?;
                     let Some(good) = good else { break };
                     walk = Walk::new(file, good.position, end, good.header.base_offset);
                 }

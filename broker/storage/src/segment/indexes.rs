@@ -5,12 +5,14 @@ use std::io;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::segment::Segment;
-use super::walk::LocatedBatch;
+use super::walk::{LocatedBatch, Walk, WalkStep};
 use crate::fs::File;
 use crate::index::{
-    AbortedFile, IndexFile, IndexSearch, OffsetEntry, TimeEntry, search, search_nonblocking,
+    AbortedFile, ChecksumReader, IndexFile, IndexSearch, ListedBatch, OffsetEntry, TimeEntry,
+    search, search_nonblocking,
 };
-use crate::state::{FileKind, FileName};
+use crate::state::checkpoint::aside;
+use crate::state::{FileKind, FileName, FileTag};
 
 impl Segment {
     pub(crate) fn offset_file(&self) -> IndexFile<'_> {
@@ -116,15 +118,40 @@ impl Segment {
         }
     }
 
-    /// Writes the aborted index if it is in memory. `end` is the offset after the segment's last batch.
-    pub(crate) fn save_aborts(&self, end: Offset) {
-        self.aborted().save(self.fs(), &self.path(FileKind::AbortedIndex), end, self.visible());
+    /// Lists the batches in the first `end` bytes, which are synced and were just verified.
+    pub(crate) fn complete_checksums(&self, file: &dyn File, end: u64) -> io::Result<()> {
+        let list = self.checksums();
+        let draft = list.draft(aside(&self.path(FileKind::Checksums)))?;
+        let mut listed = ChecksumReader::new(list);
+        let mut walk = Walk::new(file, 0, end, self.base_offset);
+        loop {
+            match walk.step()? {
+                WalkStep::Batch(found) if listed.admits(&found.header)? => {
+                    draft.add(ListedBatch::of(&found.header));
+                }
+                WalkStep::End => return list.replace_below(walk.expected(), &draft),
+                // The next pass of the scrub records this damage.
+                WalkStep::Batch(_) | WalkStep::Bad => return Ok(()),
+            }
+        }
     }
 
-    /// The file of the aborted index, unless it is missing or damaged. It may cover only a part of the segment.
+    /// Writes the aborted index if it is in memory. `end` is the offset after the segment's last batch.
+    pub(crate) fn save_aborts(&self, end: Offset) {
+        let path = self.path(FileKind::AbortedIndex);
+        self.aborted().save(self.fs(), &path, self.tag(), end, self.visible());
+    }
+
+    /// The file of the aborted index, unless it is missing, damaged or from another segment. It may cover only a part of
+    /// the segment.
     pub(crate) fn read_aborts(&self) -> Option<AbortedFile> {
         let path = self.path(FileKind::AbortedIndex);
-        AbortedFile::decode(&self.fs().read_small(&path, AbortedFile::BYTES_MAX).ok()?).ok()
+        let bytes = self.fs().read_small(&path, AbortedFile::BYTES_MAX).ok()?;
+        AbortedFile::decode(&bytes).ok().filter(|file| file.tag.is_none_or(|tag| tag == self.tag()))
+    }
+
+    fn tag(&self) -> FileTag {
+        self.partition_dir.tag(self.base_offset)
     }
 
     /// Unlike the other indexes, an outdated aborted index changes what readers see. So remove it, and sync the folder,

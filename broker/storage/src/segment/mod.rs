@@ -1,6 +1,7 @@
 //! One data file with its indexes: how far it is written, how batches are found in it, and how it is removed.
 
 mod aborted;
+mod after_damage;
 mod companions;
 mod deleted;
 mod extent;
@@ -23,6 +24,7 @@ mod walk;
 use crate::primitives;
 
 pub(crate) use aborted::AbortedIndex;
+pub(crate) use after_damage::next_good;
 pub(crate) use deleted::DeletedFiles;
 pub(crate) use find::{IndexBuilder, Lookup};
 pub(crate) use key_progress::{KeyProgress, MergeProgress};

@@ -14,6 +14,7 @@ impl Segment {
         self.reserved.close();
         self.slot.rename(&deleted(&self.log_path()))?;
         self.remove_indexes();
+        self.checksums().remove()?;
         self.remove_aborts()
     }
 
@@ -40,6 +41,7 @@ impl Segment {
         self.retired.store(true, Ordering::Release);
         self.reserved.close();
         self.remove_indexes();
+        self.checksums().remove()?;
         let empty = Self::existing(&self.partition_dir, self.base_offset, 0, map_bytes)?;
         // The new name is not synced yet.
         empty.mark_dirty(0);
@@ -61,6 +63,7 @@ impl Segment {
     pub(crate) fn discard(&self) {
         self.retired.store(true, Ordering::Release);
         self.reserved.close();
+        self.checksums().close();
         self.close_file();
     }
 

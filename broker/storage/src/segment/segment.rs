@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use thalweg_foundation::RwLockExt;
-use thalweg_protocol::{Offset, TimestampMs};
+use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 
 use super::aborted::AbortedSlot;
 use super::deleted::DeletedFiles;
@@ -29,9 +29,9 @@ use super::key_progress::KeyProgressSlot;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
 use crate::fs::{File, FileSystem, Map};
-use crate::index::{OffsetEntry, Sparse, TimeEntry};
+use crate::index::{ChecksumFormat, ChecksumList, OffsetEntry, Sparse, TimeEntry};
 use crate::open_files::{OpenFiles, Slot};
-use crate::state::{FileKind, FileName};
+use crate::state::{FileKind, FileName, FileTag};
 
 /// The identity of the next segment that this process makes.
 static NEXT_IDENTITY: AtomicU64 = AtomicU64::new(1);
@@ -41,10 +41,18 @@ static NEXT_IDENTITY: AtomicU64 = AtomicU64::new(1);
 pub(crate) struct PartitionDir {
     pub(crate) fs: Arc<dyn FileSystem>,
     pub(crate) files: Arc<OpenFiles>,
+    pub(crate) partition: TopicPartition,
     pub(crate) path: PathBuf,
     pub(crate) deleted: Arc<DeletedFiles>,
     /// Whether damage was found in any segment since the log was opened. Without it no segment has to be asked.
     pub(crate) has_had_damage: AtomicBool,
+}
+
+impl PartitionDir {
+    /// The tag of a file in this folder that has `offset` in its name.
+    pub(crate) fn tag(&self, offset: Offset) -> FileTag {
+        FileTag::of(self.partition, offset)
+    }
 }
 
 /// One segment, shared by its writer and its readers.
@@ -69,6 +77,7 @@ pub(crate) struct Segment {
     pub(super) given_times: GivenTimes,
     offsets: RwLock<Sparse<OffsetEntry>>,
     times: RwLock<Sparse<TimeEntry>>,
+    checksums: ChecksumList,
     aborted: AbortedSlot,
     key_progress: KeyProgressSlot,
     bad: Quarantine,
@@ -141,7 +150,10 @@ impl Segment {
         map_bytes: u64,
         extent: Extent,
     ) -> Self {
+        let list_path = FileName::new(base_offset, FileKind::Checksums).path(&partition_dir.path);
+        let format = ChecksumFormat { segment: base_offset, tag: partition_dir.tag(base_offset) };
         Self {
+            checksums: ChecksumList::new(&partition_dir.fs, list_path, format),
             partition_dir: Arc::clone(partition_dir),
             base_offset,
             identity: NEXT_IDENTITY.fetch_add(1, Ordering::Relaxed),
@@ -401,6 +413,10 @@ impl Segment {
 
     pub(crate) fn times_mut(&self) -> RwLockWriteGuard<'_, Sparse<TimeEntry>> {
         self.times.write_locked()
+    }
+
+    pub(crate) const fn checksums(&self) -> &ChecksumList {
+        &self.checksums
     }
 
     pub(crate) const fn aborted(&self) -> &AbortedSlot {

@@ -214,8 +214,8 @@ pub(crate) fn damage_at(walk: &Walk<'_>) -> io::Result<Damage> {
     Ok(Damage { from: walk.expected(), position: walk.position() })
 }
 
-/// The first intact batch from byte `from` on that begins at or above `expected` and below `end_offset`, where reading
-/// can continue after damage. Tries every byte, because a damaged length cannot be used to skip ahead.
+/// The first intact batch from byte `from` on that begins at or above `expected` and below `end_offset`. Tries every
+/// byte, because a damaged length cannot be used to skip ahead. The batch may be foreign; see `after_damage.rs`.
 pub(crate) fn next_intact(
     file: &dyn File,
     from: u64,

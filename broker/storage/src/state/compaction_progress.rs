@@ -2,6 +2,9 @@
 //!
 //! After a truncation it must not cover the records that follow. Older records of a key below the cleaned end are not
 //! searched for again, and a follower that was away must not continue below the other offset.
+//!
+//! A copy with the tag of the partition is the second witness. If it disagrees, the file is missing, outdated or from
+//! another partition, and counts as damaged.
 
 use std::io;
 use std::path::Path;
@@ -9,11 +12,15 @@ use std::path::Path;
 use thalweg_protocol::Offset;
 
 use super::checkpoint::{self, CheckpointError, CheckpointFormat};
-use super::file_names::COMPACTION_FILE;
+use super::file_names::{COMPACTION_COPY_FILE, COMPACTION_FILE};
+use super::file_tag::FileTag;
 use crate::fs::FileSystem;
 
 /// The newest version. A log without removed tombstones still gets version 1, which contains only the cleaned end.
 const FORMAT: CheckpointFormat = CheckpointFormat { tag: *b"CMPT", version: 2, bytes_max: 64 };
+
+/// The tag, and then the content of the file.
+const COPY_FORMAT: CheckpointFormat = CheckpointFormat { tag: *b"CMPC", version: 1, bytes_max: 64 };
 
 /// The content of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,35 +61,84 @@ impl CompactionProgress {
 
     /// Loads the progress of a log that ends at `log_end`, and corrects the file if necessary. A cleaned end above the log
     /// end is lowered, because later records may get these offsets.
-    pub(crate) fn load(fs: &dyn FileSystem, folder: &Path, log_end: Offset) -> io::Result<Self> {
+    pub(crate) fn load(
+        fs: &dyn FileSystem,
+        folder: &Path,
+        tag: FileTag,
+        log_end: Offset,
+    ) -> io::Result<Self> {
         let path = folder.join(COMPACTION_FILE);
         let found = match checkpoint::read(fs, &path, &FORMAT) {
             Ok(None) => Some(Self::NOTHING),
             Ok(Some(read)) => Self::decode(&read.content),
             Err(_) => None,
         };
+        let copy = Self::read_copy(fs, folder, tag);
+        let found = found.filter(|found| copy.is_none_or(|copy| copy == *found));
         let within = match found {
             Some(found) => Self { cleaned_end: found.cleaned_end.min(log_end), ..found },
             // The file cannot be read, so any tombstone may have been removed.
             None => Self { removed_tombstones_end: log_end, ..Self::NOTHING },
         };
-        if Some(within) != found && within.save(fs, folder).is_err() {
+        if Some(within) != found && within.save(fs, folder, tag).is_err() {
             // Without space for a new file, empty the old one. It then counts as damaged.
-            let file = fs.open(&path)?;
+            let file = if fs.exists(&path) { fs.open(&path)? } else { fs.create(&path)? };
             file.set_length(0)?;
             file.sync()?;
+        }
+        if copy.is_none() && found == Some(within) && within != Self::NOTHING {
+            within.write_copy(fs, folder, tag);
         }
         Ok(within)
     }
 
     /// Writes the file durably.
-    pub(crate) fn save(self, fs: &dyn FileSystem, folder: &Path) -> Result<(), CheckpointError> {
+    pub(crate) fn save(
+        self,
+        fs: &dyn FileSystem,
+        folder: &Path,
+        tag: FileTag,
+    ) -> Result<(), CheckpointError> {
+        let write = |path: &Path, format: &CheckpointFormat, content: &[u8]| {
+            checkpoint::write(fs, path, format, content)
+        };
+        self.save_by(fs, folder, tag, write)
+    }
+
+    /// Like [`save`](Self::save), but `write` replaces the file.
+    pub(crate) fn save_by(
+        self,
+        fs: &dyn FileSystem,
+        folder: &Path,
+        tag: FileTag,
+        write: impl FnOnce(&Path, &CheckpointFormat, &[u8]) -> Result<(), CheckpointError>,
+    ) -> Result<(), CheckpointError> {
+        // A copy that stays only makes the next start more cautious.
+        drop(fs.remove(&folder.join(COMPACTION_COPY_FILE)));
         let (format, content) = self.encode();
-        checkpoint::write(fs, &folder.join(COMPACTION_FILE), &format, &content)
+        write(&folder.join(COMPACTION_FILE), &format, &content)?;
+        self.write_copy(fs, folder, tag);
+        Ok(())
+    }
+
+    /// Does not sync, and ignores failures: a start writes the copy if it is missing or torn.
+    fn write_copy(self, fs: &dyn FileSystem, folder: &Path, tag: FileTag) {
+        let path = folder.join(COMPACTION_COPY_FILE);
+        let content = [&tag.get().to_be_bytes()[..], &self.encode().1].concat();
+        let bytes = checkpoint::encode(&COPY_FORMAT, &content);
+        drop(fs.remove(&path));
+        drop(fs.create(&path).and_then(|file| file.write_at(0, &[&bytes])));
+    }
+
+    /// `None` if the copy is missing, damaged or from another partition.
+    fn read_copy(fs: &dyn FileSystem, folder: &Path, tag: FileTag) -> Option<Self> {
+        let copy =
+            checkpoint::read(fs, &folder.join(COMPACTION_COPY_FILE), &COPY_FORMAT).ok()??;
+        Self::decode(copy.content.strip_prefix(&tag.get().to_be_bytes()[..])?)
     }
 
     /// The format and the content of the file.
-    pub(crate) fn encode(self) -> (CheckpointFormat, Vec<u8>) {
+    fn encode(self) -> (CheckpointFormat, Vec<u8>) {
         let cleaned_end = self.cleaned_end.get().to_be_bytes();
         if self.removed_tombstones_end == Offset::ZERO {
             return (CheckpointFormat { version: 1, ..FORMAT }, cleaned_end.to_vec());

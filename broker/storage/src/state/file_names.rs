@@ -22,6 +22,9 @@ pub const EPOCH_FILE: &str = "leader-epoch-checkpoint";
 /// The progress of compaction.
 pub const COMPACTION_FILE: &str = "compaction-checkpoint";
 
+/// The second witness of [`COMPACTION_FILE`].
+pub const COMPACTION_COPY_FILE: &str = "compaction-checkpoint.copy";
+
 /// The topic that a partition's folder belongs to.
 pub const METADATA_FILE: &str = "partition.metadata";
 
@@ -37,6 +40,8 @@ pub enum FileKind {
     OffsetIndex,
     /// The time index of the log file of the same name.
     TimeIndex,
+    /// The checksum list of the log file of the same name.
+    Checksums,
     /// The aborted transactions of the log file of the same name.
     AbortedIndex,
     /// The same in Kafka's format. Thalweg does not use it.
@@ -50,10 +55,11 @@ pub enum FileKind {
 }
 
 impl FileKind {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Log,
         Self::OffsetIndex,
         Self::TimeIndex,
+        Self::Checksums,
         Self::AbortedIndex,
         Self::TransactionIndex,
         Self::Snapshot,
@@ -67,6 +73,7 @@ impl FileKind {
             Self::Log => ".log",
             Self::OffsetIndex => ".index",
             Self::TimeIndex => ".timeindex",
+            Self::Checksums => ".checksums",
             Self::AbortedIndex => ".aborted",
             Self::TransactionIndex => ".txnindex",
             Self::Snapshot => ".snapshot",

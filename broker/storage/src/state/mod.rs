@@ -4,10 +4,12 @@ pub mod checkpoint;
 mod compaction_progress;
 mod epochs;
 mod file_names;
+mod file_tag;
 
 pub(crate) use compaction_progress::CompactionProgress;
 pub use epochs::{EpochEnd, EpochError, EpochStart, EpochTable};
 pub use file_names::{
-    COMPACTION_FILE, EPOCH_FILE, FileKind, FileName, FolderName, FolderState, METADATA_FILE,
-    PartitionMetadata, PartitionMetadataError, StartMark,
+    COMPACTION_COPY_FILE, COMPACTION_FILE, EPOCH_FILE, FileKind, FileName, FolderName, FolderState,
+    METADATA_FILE, PartitionMetadata, PartitionMetadataError, StartMark,
 };
+pub use file_tag::FileTag;

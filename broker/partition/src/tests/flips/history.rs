@@ -5,7 +5,11 @@
 //! transactions of A and B commit, abort, and span segments. Producer C leaves a transaction open,
 //! which begins before the last snapshot. Epochs 2 and 6 have one batch each, so that no neighbour
 //! confirms them.
+//!
+//! In the sibling partitions each transaction ends the other way. Partition 1 has batches of the same
+//! sizes, and partition 2 has larger batches and later epochs.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -80,6 +84,8 @@ pub(super) struct History {
     pub(super) stop: Stop,
     pub(super) leader: Files,
     pub(super) follower: Files,
+    /// The files of the follower at earlier times.
+    pub(super) older: Vec<Files>,
 }
 
 /// A compacted topic with an index entry for every second batch.
@@ -102,9 +108,12 @@ pub(super) fn pair(producer: i64) -> ProducerPair {
 /// Each producer has three keys, and the times do not rise with the offsets.
 pub(super) fn batch(node: &Node, producer: i64, sequence: i32) -> CheckedBatch {
     let mut builder = BatchBuilder::new(Compression::None, 1024);
+    let value = ["value", "VALUE", "another value"][usize::try_from(number_of(node)).unwrap()];
     for number in sequence..sequence + 2 {
         let (key, time) = (format!("{producer}/{}", number % 3), 7 * i64::from(number) + producer);
-        builder.try_append(NOW.plus(time), Some(key.as_bytes()), Some(b"value"), &[]).unwrap();
+        builder
+            .try_append(NOW.plus(time), Some(key.as_bytes()), Some(value.as_bytes()), &[])
+            .unwrap();
     }
     let (ProducerPair { id, epoch }, first) = (pair(producer), Sequence::new(sequence));
     let bytes = match producer {
@@ -116,6 +125,10 @@ pub(super) fn batch(node: &Node, producer: i64, sequence: i32) -> CheckedBatch {
     let batch = CheckedBatch::new(header, bytes);
     // The transactions are numbered by the offsets of their markers, so this permit is current.
     if producer >= A { batch.permitted(next_number(node)) } else { batch }
+}
+
+fn number_of(node: &Node) -> i32 {
+    node.partition.at().partition.get()
 }
 
 pub(super) fn next_number(node: &Node) -> TransactionNumber {
@@ -136,10 +149,12 @@ struct Writer {
     leader: Node,
     follower: Node,
     sequences: BTreeMap<i64, i32>,
+    older: RefCell<Vec<Files>>,
 }
 
 impl Writer {
     fn elect(&self, epoch: i32) {
+        let epoch = epoch + number_of(&self.leader) / 2;
         self.leader.lead(epoch, &[1, 2]);
         self.follower.follow(&self.leader, epoch);
         self.replicate();
@@ -156,6 +171,8 @@ impl Writer {
 
     fn end(&self, producer: i64, marker: Marker) {
         let number = next_number(&self.leader);
+        let other_way = if marker == Marker::Commit { Marker::Abort } else { Marker::Commit };
+        let marker = if number_of(&self.leader) == 0 { marker } else { other_way };
         self.leader.partition.append_marker(pair(producer), number, marker, NOW).unwrap();
     }
 
@@ -166,6 +183,7 @@ impl Writer {
             self.follower.sync();
         }
         assert_eq!(self.follower.high_watermark(), self.leader.log_end());
+        self.older.borrow_mut().push(Files::of(&self.follower.disk));
     }
 
     fn on_both(&self, act: impl Fn(&Node)) {
@@ -187,8 +205,14 @@ impl Writer {
 
 impl History {
     pub(super) fn new(stop: Stop) -> Self {
-        let [leader, follower] = [1, 2].map(|broker| Node::new(broker, Durability::Synced));
-        let mut log = Writer { leader, follower, sequences: BTreeMap::new() };
+        Self::of_partition(0, stop)
+    }
+
+    pub(super) fn of_partition(number: i32, stop: Stop) -> Self {
+        let [leader, follower] =
+            [1, 2].map(|broker| Node::of_partition(broker, number, Durability::Synced));
+        let mut log =
+            Writer { leader, follower, sequences: BTreeMap::new(), older: RefCell::default() };
         for node in [&log.leader, &log.follower] {
             node.partition.alter(settings()).unwrap();
         }
@@ -221,13 +245,18 @@ impl History {
         if stop != Stop::KillBeforeCheckpoint {
             log.checkpoint();
         }
-        let Writer { leader, follower, .. } = log;
+        let Writer { leader, follower, older, .. } = log;
         let close = |node: &Node| assert!(node.table().close(&node.partition.directory, 1));
         close(&leader);
         if stop == Stop::Clean {
             close(&follower);
         }
-        Self { stop, leader: Files::of(&leader.disk), follower: Files::of(&follower.disk) }
+        Self {
+            stop,
+            leader: Files::of(&leader.disk),
+            follower: Files::of(&follower.disk),
+            older: older.into_inner(),
+        }
     }
 }
 

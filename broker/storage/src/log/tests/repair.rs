@@ -23,7 +23,7 @@ fn damaged(batches: &[usize]) -> Fixture {
     it
 }
 
-fn repair_with(it: &mut Fixture, find: FindRecords<'_>) -> Result<u64, RepairError> {
+pub(super) fn repair_with(it: &mut Fixture, find: FindRecords<'_>) -> Result<u64, RepairError> {
     let reader = it.reader();
     let log = RefCell::new(it.log());
     let with_log = |with: &mut dyn FnMut(&mut Log)| {

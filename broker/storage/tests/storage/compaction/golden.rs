@@ -1,16 +1,16 @@
 //! Proves that a compacted log is written as `docs/disk-format.md` describes it, with an empty batch, a batch kept for
 //! its producer, and a batch with a delete horizon.
 //!
-//! `tests/golden/compacted/` contains the data file and the checkpoint. `THALWEG_WRITE_GOLDEN=1` regenerates them; only
+//! `tests/golden/compacted/` contains the data file, the checkpoint and its copy. `THALWEG_WRITE_GOLDEN=1` regenerates them; only
 //! an ADR may require that.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
-use thalweg_storage::COMPACTION_FILE;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::Crash;
+use thalweg_storage::{COMPACTION_COPY_FILE, COMPACTION_FILE};
 
 use super::regressions::{asked, record};
 use super::world::{RETENTION_MS, World, partition};
@@ -45,7 +45,7 @@ fn written() -> World {
 fn golden_compacted_log_is_reproduced() {
     let world = written();
     let folder = world.dir().folder(partition());
-    for name in [LOG, COMPACTION_FILE] {
+    for name in [LOG, COMPACTION_FILE, COMPACTION_COPY_FILE] {
         let found = world.machine.disk.read_small(&folder.join(name), usize::MAX).unwrap();
         let golden = golden_folder().join(name);
         if env::var_os("THALWEG_WRITE_GOLDEN").is_some() {

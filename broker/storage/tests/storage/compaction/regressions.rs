@@ -6,7 +6,8 @@ use thalweg_protocol::{Offset, TimestampMs};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, Survivors};
 use thalweg_storage::{
-    COMPACTION_FILE, CompactionError, CompactionRequest, DirState, Log, compact,
+    COMPACTION_COPY_FILE, COMPACTION_FILE, CompactionError, CompactionRequest, DirState, Log,
+    compact,
 };
 
 use super::model::Fields;
@@ -274,6 +275,8 @@ fn progress_above_log_end_is_discarded_durably() {
     let bytes = world.machine.disk.read_small(&file, 1 << 10).unwrap();
     world.log().truncate(Offset::new(1), TimestampMs::new(now)).unwrap();
     world.model.truncate(1);
+    // The copy is written only after the new file is on stable storage.
+    world.machine.disk.remove(&file.with_file_name(COMPACTION_COPY_FILE)).unwrap();
     world.machine.disk.remove(&file).unwrap();
     world.machine.disk.create(&file).unwrap().write_at(0, &[&bytes]).unwrap();
     world.crash(Crash::seeded(1).leaving(Survivors::Everything)).unwrap();

@@ -1,6 +1,7 @@
 //! Pins the files of a log with transactions: the aborted index, and the rows of a snapshot.
 //!
 //! The files in `tests/golden/transactions/` were written from the tables in `docs/disk-format.md`, not by this code.
+//! Those in `tagged/` are the current files; the others are those of release 0.3.0.
 
 use std::fs;
 use std::path::Path;
@@ -26,12 +27,14 @@ fn index_and_snapshot_match_the_golden_files() {
     bench.mark(pair(8, 3), 5, Abort);
     bench.log().roll().unwrap();
     let written = |base, kind| bench.disk.read_small(&bench.path(base, kind), 1000).unwrap();
-    let (index, snapshot) =
-        (golden("00000000000000000000.aborted"), golden("00000000000000000005.snapshot"));
-    assert_eq!(written(0, FileKind::AbortedIndex), index);
-    assert_eq!(written(5, FileKind::Snapshot), snapshot);
-    assert_eq!(AbortedFile::decode(&index).unwrap().encode(), index);
-    assert_eq!(&ProducerTable::decode_snapshot(&snapshot).unwrap(), bench.log().producers());
+    assert_eq!(written(0, FileKind::AbortedIndex), golden("tagged/00000000000000000000.aborted"));
+    assert_eq!(written(5, FileKind::Snapshot), golden("tagged/00000000000000000005.snapshot"));
+    for folder in ["", "tagged/"] {
+        let index = golden(&format!("{folder}00000000000000000000.aborted"));
+        let snapshot = golden(&format!("{folder}00000000000000000005.snapshot"));
+        assert_eq!(AbortedFile::decode(&index).unwrap().encode(), index);
+        assert_eq!(&ProducerTable::decode_snapshot(&snapshot).unwrap(), bench.log().producers());
+    }
 }
 
 /// Kafka's snapshots do not tell which producers were discarded.

@@ -214,7 +214,8 @@ fn snapshot_of_version_2_matches_the_golden_file() {
     it.log().append(&plain(pair(7, 0), 0), PROMOTED, NOW).unwrap();
     it.log().roll().unwrap();
     let file = golden("00000000000000000004.snapshot");
-    assert_eq!(it.disk.read_small(&it.path(4, FileKind::Snapshot), 1000).unwrap(), file);
+    let written = it.disk.read_small(&it.path(4, FileKind::Snapshot), 1000).unwrap();
+    assert_eq!(written, golden("tagged/00000000000000000004.snapshot"));
     assert_eq!(&ProducerTable::decode_snapshot(&file).unwrap(), it.log().producers());
     for length in 0..file.len() {
         assert!(ProducerTable::decode_snapshot(&file[..length]).is_err(), "length {length}");

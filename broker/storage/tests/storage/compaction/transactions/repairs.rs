@@ -72,20 +72,29 @@ fn repair_accepts_no_other_batch_of_the_same_size() {
     assert_eq!(with_same_size, [(0, 1), (0, 2), (1, 0), (2, 0)], "vacuous");
 }
 
-/// A lost sector destroys both the checksum and the content, so the replica needs a new copy.
+/// A lost sector destroys both the checksum and the content. Without the checksum list the replica
+/// then needs a new copy.
 #[test]
-fn compacted_batch_without_evidence_is_not_repaired() {
-    let mut pair = with_deleted_keys(1);
-    compact_times(&mut pair.leader, 1, pair.now);
-    compact_times(&mut pair.follower, 1, pair.now);
-    let leader = &mut pair.leader;
-    let start = leader.batches()[0].header.total_bytes();
-    for byte in DAMAGED_BYTES {
-        leader.machine.disk.flip_bit(&leader.path(0, FileKind::Log), start + byte, 0).unwrap();
+fn lost_compacted_batch_is_repaired_only_if_it_is_listed() {
+    for is_listed in [true, false] {
+        let mut pair = with_deleted_keys(1);
+        compact_times(&mut pair.leader, 1, pair.now);
+        compact_times(&mut pair.follower, 1, pair.now);
+        let leader = &mut pair.leader;
+        let start = leader.batches()[0].header.total_bytes();
+        for byte in DAMAGED_BYTES {
+            leader.machine.disk.flip_bit(&leader.path(0, FileKind::Log), start + byte, 0).unwrap();
+        }
+        if !is_listed {
+            leader.machine.disk.remove(&leader.path(0, FileKind::Checksums)).unwrap();
+        }
+        leader.reader().scrub(None, u64::MAX).unwrap();
+        match leader.repair_from(&pair.follower) {
+            Ok(_) if is_listed => assert_eq!(second_batch(leader), second_batch(&pair.follower)),
+            Err(RepairError::Misfit { .. }) if !is_listed => {}
+            other => panic!("listed: {is_listed}, {other:?}"),
+        }
     }
-    leader.reader().scrub(None, u64::MAX).unwrap();
-    let repaired = leader.repair_from(&pair.follower);
-    assert!(matches!(repaired, Err(RepairError::Misfit { .. })), "{repaired:?}");
 }
 
 /// The pass has replaced the segment and has not recorded its end yet. No later pass would remove

@@ -1,0 +1,209 @@
+//! Batches with valid checksums that this log has never written are damage, and are not read.
+
+use super::repair::{repair_from, repair_with};
+use super::*;
+
+const SECTOR: usize = 4096;
+const BATCHES: i64 = 100;
+
+/// A synced log in one segment. Each batch has one record of `value_bytes` bytes, filled with `byte`.
+fn written(byte: u8, value_bytes: usize) -> Fixture {
+    let mut it = Fixture::with(LogOptions::default());
+    (0..BATCHES).for_each(|_| append(&mut it, byte, value_bytes));
+    it.reader().sync().unwrap();
+    it
+}
+
+fn append(it: &mut Fixture, byte: u8, value_bytes: usize) {
+    let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+    builder.try_append(NOW, None, Some(&vec![byte; value_bytes]), NO_HEADERS).unwrap();
+    let bytes = builder.build_unsequenced();
+    let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);
+    it.log().append(&batch, LeaderEpoch::FIRST, NOW).unwrap();
+}
+
+fn own() -> Fixture {
+    written(1, 100)
+}
+
+fn content(it: &Fixture, kind: FileKind) -> Vec<u8> {
+    it.disk.read_small(&it.path(0, kind), usize::MAX).unwrap()
+}
+
+fn overwrite(it: &Fixture, kind: FileKind, position: usize, bytes: &[u8]) {
+    it.disk.open(&it.path(0, kind)).unwrap().write_at(position as u64, &[bytes]).unwrap();
+}
+
+/// Restarts the log after the sector with this number of `sibling` has replaced its own.
+fn misdirect(it: &mut Fixture, sibling: &Fixture, sector: usize) {
+    let foreign = content(sibling, FileKind::Log);
+    overwrite(it, FileKind::Log, sector * SECTOR, foreign.chunks(SECTOR).nth(sector).unwrap());
+    it.reopen(BATCHES);
+}
+
+/// Like the log of release 0.3.0.
+fn without_list(it: Fixture) -> Fixture {
+    it.disk.remove(&it.path(0, FileKind::Checksums)).unwrap();
+    it
+}
+
+/// The number of offsets at which a read returns another batch than `expected` has, and the number
+/// of those at which it reports damage. Reads backwards, so that no read depends on an earlier one.
+fn wrong_and_damaged(it: &Fixture, expected: &Fixture) -> (usize, usize) {
+    let first = |it: &Fixture, at| it.reader().read(offset(at), 0, offset(BATCHES), true);
+    let (mut wrong, mut damaged) = (0, 0);
+    for at in (0..BATCHES).rev() {
+        match first(it, at) {
+            Ok(read) => wrong += usize::from(read.bytes() != first(expected, at).unwrap().bytes()),
+            Err(ReadError::Corrupt { .. }) => damaged += 1,
+            Err(error) => panic!("{error}"),
+        }
+    }
+    (wrong, damaged)
+}
+
+fn assert_repaired(it: &mut Fixture, other: &Fixture) {
+    assert!(repair_from(it, other).unwrap() > 0);
+    assert_eq!(content(it, FileKind::Log), content(other, FileKind::Log));
+    assert_eq!(content(it, FileKind::Checksums), content(other, FileKind::Checksums));
+}
+
+/// The siblings have batches of the same size, smaller batches, and larger batches.
+#[test]
+fn foreign_sector_is_not_read_and_is_repaired() {
+    let other = own();
+    for sibling in [100, 97, 103].map(|value_bytes| written(2, value_bytes)) {
+        for sector in 0..content(&other, FileKind::Log).len().div_ceil(SECTOR) {
+            let mut it = own();
+            misdirect(&mut it, &sibling, sector);
+            let (wrong, damaged) = wrong_and_damaged(&it, &other);
+            assert!(wrong == 0 && (1..=30).contains(&damaged), "{sector}: {wrong}, {damaged}");
+            assert_eq!(it.reader().log_end(), offset(BATCHES));
+            assert_repaired(&mut it, &other);
+        }
+    }
+}
+
+/// The control: only the list tells these batches from the log's own.
+#[test]
+fn aligned_sector_passes_all_other_checks() {
+    let mut it = without_list(own());
+    misdirect(&mut it, &written(2, 100), 1);
+    assert!(wrong_and_damaged(&it, &own()).0 > 20);
+}
+
+#[test]
+fn longer_foreign_file_adds_no_records() {
+    let mut sibling = written(2, 100);
+    (0..5).for_each(|_| append(&mut sibling, 2, 100));
+    let mut it = own();
+    overwrite(&it, FileKind::Log, 0, &content(&sibling, FileKind::Log));
+    assert!(it.reopen(BATCHES).may_have_lost_suffix);
+    assert_eq!(it.reader().log_end(), offset(BATCHES));
+    assert_eq!(wrong_and_damaged(&it, &own()), (0, 100));
+    assert_repaired(&mut it, &own());
+}
+
+#[test]
+fn unlisted_batches_between_nearby_damage_are_damaged() {
+    let (mut it, other) = (without_list(own()), own());
+    misdirect(&mut it, &written(2, 97), 1);
+    it.reader().scrub(None, u64::MAX).unwrap();
+    assert_eq!(it.reader().bad_ranges().len(), 1);
+    assert_eq!(wrong_and_damaged(&it, &other).0, 0);
+    assert!(!it.disk.exists(&it.path(0, FileKind::Checksums)), "nothing is listed on trust");
+    assert_repaired(&mut it, &other);
+}
+
+/// The first sector has damage only at its end.
+#[test]
+fn repair_compares_unlisted_batches_with_the_other_log() {
+    let mut it = without_list(own());
+    misdirect(&mut it, &written(2, 97), 0);
+    it.reader().scrub(None, u64::MAX).unwrap();
+    let repaired = repair_from(&mut it, &own());
+    assert!(matches!(repaired, Err(RepairError::Misfit { at, .. }) if at == offset(0)));
+}
+
+#[test]
+fn repair_takes_no_foreign_batch_from_the_other_log() {
+    let mut it = own();
+    misdirect(&mut it, &written(2, 97), 1);
+    it.reader().scrub(None, u64::MAX).unwrap();
+    assert!(matches!(repair_from(&mut it, &written(3, 100)), Err(RepairError::Misfit { .. })));
+}
+
+#[test]
+fn foreign_bytes_that_a_repair_keeps_stay_damaged() {
+    let (mut it, other) = (own(), own());
+    it.disk.flip_bit(&it.path(0, FileKind::Log), 100, 0).unwrap();
+    misdirect(&mut it, &written(2, 100), 2);
+    it.reader().scrub(None, u64::MAX).unwrap();
+    let mut only_first =
+        |range: BadRange| (range.from == offset(0)).then(|| other.read(0).unwrap());
+    assert_eq!(repair_with(&mut it, &mut only_first).unwrap(), 1);
+    it.reopen(BATCHES);
+    assert_eq!(wrong_and_damaged(&it, &other).0, 0);
+}
+
+#[test]
+fn damaged_list_costs_no_records_and_is_completed() {
+    let whole = content(&own(), FileKind::Checksums);
+    let changes: [fn(&Fixture); 4] = [
+        |it| it.disk.remove(&it.path(0, FileKind::Checksums)).unwrap(),
+        |it| it.disk.open(&it.path(0, FileKind::Checksums)).unwrap().set_length(805).unwrap(),
+        |it| overwrite(it, FileKind::Checksums, 512, &[0; 512]),
+        |it| it.disk.flip_bit(&it.path(0, FileKind::Checksums), 1595, 3).unwrap(),
+    ];
+    for change in changes {
+        let mut it = own();
+        change(&it);
+        it.reopen(BATCHES);
+        assert_eq!(wrong_and_damaged(&it, &own()), (0, 0));
+        // Entries for later batches, in the file and in memory, survive the completion.
+        append(&mut it, 1, 100);
+        it.reader().sync().unwrap();
+        append(&mut it, 1, 100);
+        assert_eq!(it.reader().scrub(None, u64::MAX).unwrap().found, []);
+        it.reader().sync().unwrap();
+        let completed = content(&it, FileKind::Checksums);
+        assert!(completed.starts_with(&whole) && completed.len() == whole.len() + 32);
+    }
+}
+
+/// Thousands of entries of very different spans, so that lookups search among many blocks.
+#[test]
+fn every_batch_of_a_long_list_is_found() {
+    let mut it = Fixture::with(LogOptions::default());
+    for number in 0..3000 {
+        it.log()
+            .append(&batch(if number < 300 { 9 } else { 1 }, 1), LeaderEpoch::FIRST, NOW)
+            .unwrap();
+        if number == 2500 {
+            it.reader().sync().unwrap();
+        }
+    }
+    let segments = it.reader().shared.segments.load_full();
+    let list = segments.active().unwrap().checksums();
+    let mut reused = index::ChecksumReader::new(list);
+    let log_end = it.reader().log_end().get();
+    for at in (0..log_end).step_by(7).chain((0..log_end).rev().step_by(101)).map(offset) {
+        let expected = it.reader().batch_at(at).unwrap().as_ref().map(ListedBatch::of);
+        assert_eq!(index::ChecksumReader::new(list).entry_at(at).unwrap(), expected);
+        assert_eq!(reused.entry_at(at).unwrap(), expected);
+    }
+    assert_eq!(reused.entry_at(offset(log_end)).unwrap(), None);
+}
+
+/// The list shows that synced batches are gone, and must not contradict their successors.
+#[test]
+fn start_forgets_the_entries_of_lost_batches() {
+    let mut it = own();
+    let half = content(&it, FileKind::Log).len() as u64 / 2;
+    it.disk.open(&it.path(0, FileKind::Log)).unwrap().set_length(half).unwrap();
+    assert!(it.reopen(0).may_have_lost_suffix);
+    (0..BATCHES / 2).for_each(|_| append(&mut it, 2, 100));
+    it.reader().sync().unwrap();
+    it.restart(BATCHES, |disk| disk.crash(Crash::seeded(1)));
+    assert_eq!(it.bases().len(), 100);
+}

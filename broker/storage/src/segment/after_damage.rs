@@ -1,0 +1,105 @@
+//! Finds the batch at which reading continues after damage.
+//!
+//! ```text
+//!     own batches     |40 41|42 43|44 45|46 47|48 49|50 51|
+//!     foreign sector           #|43|44|45|46|47|#
+//!     damaged               |#######################|
+//! ```
+//!
+//! A valid checksum and a plausible offset are not enough, because a misdirected sector has both.
+//! A batch counts if the checksum list has it. An unlisted batch counts if the batches go on for
+//! more than a sector without further damage, and if it does not continue a foreign batch.
+
+use std::io;
+
+use thalweg_protocol::Offset;
+
+use super::walk::{Damage, LocatedBatch, Walk, WalkStep, is_intact, next_intact};
+use crate::fs::File;
+use crate::index::{ChecksumList, ChecksumReader, Listing};
+
+/// The largest sector of common disks.
+const SECTOR_BYTES: u64 = 4096;
+
+/// The first batch after `damage` that belongs to the segment, among its first `end` bytes and
+/// below `end_offset`. Blocks on the disk.
+pub(crate) fn next_good(
+    file: &dyn File,
+    list: &ChecksumList,
+    damage: Damage,
+    end: u64,
+    end_offset: Offset,
+) -> io::Result<Option<LocatedBatch>> {
+    let listed = ChecksumReader::new(list);
+    let mut search = Search { file, listed, damage, end, end_offset };
+    let mut from = damage.position;
+    while let Some(first) = next_intact(file, from, end, damage.from, end_offset)? {
+        match search.follow(first)? {
+            Run::Good(found) => return Ok(Some(found)),
+            Run::Rejected { last_position } => from = last_position + 1,
+        }
+    }
+    Ok(None)
+}
+
+/// The verdict on intact batches that continue each other.
+enum Run {
+    /// Reading continues at this batch.
+    Good(LocatedBatch),
+    Rejected {
+        /// The byte at which the last of the batches begins.
+        last_position: u64,
+    },
+}
+
+struct Search<'a> {
+    file: &'a dyn File,
+    listed: ChecksumReader<'a>,
+    damage: Damage,
+    end: u64,
+    end_offset: Offset,
+}
+
+impl Search<'_> {
+    /// Follows the batches from the intact batch `first` until they can be judged.
+    fn follow(&mut self, first: LocatedBatch) -> io::Result<Run> {
+        let mut last_position = first.position;
+        let listing = self.listed.compare(&first.header)?;
+        let mut is_foreign = listing == Listing::Contradicted;
+        if first.position == self.damage.position {
+            is_foreign |= first.header.base_offset != self.damage.from;
+            if !is_foreign {
+                // Only its leader epoch is wrong, which says nothing about the next batch.
+                return Ok(Run::Rejected { last_position });
+            }
+        } else if listing == Listing::Listed {
+            return Ok(Run::Good(first));
+        }
+        let mut walk = Walk::new(self.file, first.end(), self.end, first.header.next_offset());
+        let mut buffer = Vec::new();
+        while walk.expected() < self.end_offset {
+            if !is_foreign && walk.position() - first.position > SECTOR_BYTES {
+                break;
+            }
+            let found = match walk.step()? {
+                WalkStep::Batch(found) if is_intact(self.file, &found, &mut buffer)? => found,
+                WalkStep::End if self.may_end_file(&first)? => break,
+                _ => return Ok(Run::Rejected { last_position }),
+            };
+            match self.listed.compare(&found.header)? {
+                Listing::Listed => return Ok(Run::Good(if is_foreign { found } else { first })),
+                Listing::Contradicted => is_foreign = true,
+                Listing::Unlisted => {}
+            }
+            last_position = found.position;
+        }
+        Ok(if is_foreign { Run::Rejected { last_position } } else { Run::Good(first) })
+    }
+
+    /// Whether a few unlisted batches at the end of the file may be the newest of the log. If the
+    /// damaged batch is listed, they must continue the list.
+    fn may_end_file(&mut self, first: &LocatedBatch) -> io::Result<bool> {
+        Ok(self.listed.entry_at(self.damage.from)?.is_none()
+            || self.listed.entry_at(first.header.base_offset.plus(-1))?.is_some())
+    }
+}
