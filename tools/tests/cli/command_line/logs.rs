@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use tempfile::TempDir;
 use thalweg_harness::{Ran, run, thalweg};
+use thalweg_protocol::batch::{BatchHeader, checksum};
 
 use super::{EARTHQUAKES, broker};
 
@@ -126,6 +127,24 @@ fn a_flipped_byte_is_found_with_its_range() {
     // A single segment can be checked, too.
     run(thalweg().args(["log", "verify"]).arg(&segments[1]), b"").failed(1, &["damaged"]);
     run(thalweg().args(["log", "verify"]).arg(&segments[0]), b"").good();
+}
+
+#[test]
+fn foreign_batch_is_found_by_the_checksum_list() {
+    let (_folder, data) = stopped();
+    let segment = &segments(&data)[0];
+    let mut bytes = std::fs::read(segment).unwrap();
+    bytes.truncate(BatchHeader::decode(&bytes).unwrap().total_bytes());
+    // The lowest byte of the producer id.
+    bytes[50] ^= 1;
+    let crc = checksum(&bytes).to_be_bytes();
+    bytes[17..21].copy_from_slice(&crc);
+    overwrite(segment, 0, &bytes);
+    let damages = verify(&data).json()["damages"].clone();
+    assert_eq!(damages.as_array().unwrap().len(), 1, "{damages}");
+    assert!(damages.to_string().contains("the checksum list has another batch"), "{damages}");
+    std::fs::remove_file(segment.with_extension("checksums")).unwrap();
+    verify(&data).good();
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use fastrand::Rng;
-use thalweg_storage::METADATA_FILE;
+use thalweg_storage::{AbortedFile, METADATA_FILE, ProducerTable};
 
 use super::history::{Files, History, Stop};
 use super::{Role, Trials};
@@ -131,6 +131,28 @@ fn sample_of_wrong_files_changes_no_answer() {
 #[ignore = "slow: thousands of starts"]
 fn wrong_files_change_no_answer() {
     check(|all| all);
+}
+
+/// The control: the same foreign files as release 0.3.0 wrote them, without tags and lists.
+#[test]
+fn foreign_files_without_a_witness_change_an_answer() {
+    let mut trials = Trials::new(Stop::Clean);
+    trials.history.follower.0.retain(|path, _| extension(path) != "checksums");
+    let sibling = History::of_partition(1, Stop::Clean).follower;
+    let without_tag = |kind, bytes: &[u8]| match kind {
+        "aborted" => AbortedFile { tag: None, ..AbortedFile::decode(bytes).unwrap() }.encode(),
+        "snapshot" => ProducerTable::decode_snapshot(bytes).unwrap().encode_snapshot(),
+        _ => bytes.to_vec(),
+    };
+    for kind in ["log", "aborted", "snapshot"] {
+        let newest = |files: &Files| files.0.keys().rfind(|path| extension(path) == kind).cloned();
+        let path = newest(&trials.history.follower).unwrap();
+        let content = Some(without_tag(kind, &sibling.0[&newest(&sibling).unwrap()]));
+        let own = Some(without_tag(kind, &trials.history.follower.0[&path]));
+        let intact = WrongFile { path, fault: "no witness".to_owned(), content: own };
+        assert_eq!(run(&mut trials, &intact), Ok(()));
+        assert!(run(&mut trials, &WrongFile { content, ..intact }).is_err(), "{kind}");
+    }
 }
 
 /// A wrong record of removed tombstones shows only when another replica returns.
