@@ -72,6 +72,7 @@ pub use identity::{Claim, Found, IdentityError, StartRole, start_role};
 pub use lease::{BrokerStatus, LEASE_MAX, Lease};
 pub use liveness::{HEARTBEAT_INTERVAL, Liveness, LivenessOptions, Verdict};
 pub use log::file_log::{FileMetadataLog, FileMetadataLogOptions};
+pub use log::log_folder::set_metadata_aside;
 pub use log::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal, Subscriber,
 };
@@ -80,7 +81,7 @@ pub use log::publisher::Publisher;
 pub use membership::{
     ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions, DirectoryTrouble,
     Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, OtherController, Presence,
-    Reports, balance_cluster, choose_voters, copy_metadata, find_other_controller,
+    Reports, balance_cluster, choose_voters, copy_metadata, find_controller, find_other_controller,
     find_unreachable, hand_over_control, join_cluster, read_clocks, register_voter,
     take_part_in_elections, watch_brokers,
 };
@@ -122,8 +123,8 @@ pub use peers::{
 };
 pub use raft::{
     Applied, Change, CommittedEntries, Inbox, InboxError, Network, PieceError, Quorum, QuorumError,
-    QuorumLog, QuorumOptions, RaftLog, RemoteVoter, Types, VoterLink, check_voter_log, forget_vote,
-    has_vote, take_over_entries,
+    QuorumLog, QuorumOptions, RaftLog, RemoteVoter, Types, VoterLink, check_folder,
+    check_voter_log, forget_vote, has_vote, take_over_entries,
 };
 pub use registering::{Registering, RegisteringStep};
 pub use replies::Replies;

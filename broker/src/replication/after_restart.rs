@@ -5,6 +5,7 @@
 //! | its partition waits for a comparison of logs, and the controller lacks its end | report the end |
 //! | it is recovering, no second log has come for [`COMPARISON_WAIT`], and it is [intact](AfterRestart::is_intact) | elect it |
 //! | its folder is missing because the disk is a copy from before the folder was created | copy it from the leader |
+//! | its log has not opened for `heal_after_ms`, although its disk works | the same, while enough other replicas are in sync |
 //!
 //! A recovering replica that is not intact waits for a second log without a limit, and the operator is told.
 
@@ -17,8 +18,8 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicPar
 use super::lost_replicas::lost_replicas;
 use crate::base::{Clock, Monotonic};
 use crate::cluster::{
-    ControllerRequest, Image, MetadataHandle, MetadataIndex, Partition as PartitionEntry,
-    ReplicaReport,
+    Balance, ControllerRequest, Image, MetadataHandle, MetadataIndex, OPERATIONS_SINCE,
+    Partition as PartitionEntry, ReplicaReport,
 };
 use crate::partition::{Partition, Table};
 
@@ -38,9 +39,9 @@ pub struct AfterRestart {
     table: Arc<Table>,
     /// The metadata that was on the disk when this start began.
     stored: Arc<Image>,
-    waits_until: Monotonic,
-    /// The image for which requests were made last, and whether the wait had ended then.
-    answered: Option<(MetadataIndex, bool)>,
+    began: Monotonic,
+    /// The image for which requests were made last, and which of the [waits](Self::waits) had ended then.
+    answered: Option<(MetadataIndex, [bool; 2])>,
     /// The number of partitions for which the operator was last asked.
     blocked: usize,
 }
@@ -54,8 +55,13 @@ struct Waiting<'a> {
 impl AfterRestart {
     /// `epoch` is that of this start's registration; `stored` is the metadata that it found on the disk.
     pub fn new(epoch: BrokerEpoch, table: Arc<Table>, stored: Arc<Image>, now: Monotonic) -> Self {
-        let waits_until = now.plus(COMPARISON_WAIT);
-        Self { epoch, table, stored, waits_until, answered: None, blocked: 0 }
+        Self { epoch, table, stored, began: now, answered: None, blocked: 0 }
+    }
+
+    /// The remaining times until logs lead without a comparison, and until lost logs are replaced.
+    fn waits(&self, image: &Image, now: Monotonic) -> [Duration; 2] {
+        let waited = now.since(self.began);
+        [COMPARISON_WAIT, image.settings().heal_after()].map(|wait| wait.saturating_sub(waited))
     }
 
     /// Submits the requests whenever they are due. Ends only with the metadata.
@@ -69,7 +75,8 @@ impl AfterRestart {
                 async { applied.wait_for(|it| *it >= image.index().get()).await.is_ok() };
             let mut is_done = tokio::time::timeout(PAUSE, is_applied).await == Ok(true);
             let now = clock.now();
-            let mut pause = Some(self.waits_until.since(now)).filter(|left| !left.is_zero());
+            let mut pause =
+                self.waits(&image, now).into_iter().filter(|left| !left.is_zero()).min();
             for request in self.due(&image, now) {
                 if let Err(error) = metadata.submit(request, REQUEST_TIMEOUT).await {
                     tracing::debug!(%error, "a request for restarted replicas failed; retrying");
@@ -91,8 +98,9 @@ impl AfterRestart {
     pub fn due(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
         let (broker, broker_epoch) = (self.table.me(), self.epoch);
         let known = image.broker(broker).filter(|it| it.epoch == broker_epoch);
-        let has_waited = now >= self.waits_until;
-        let state = Some((image.index(), has_waited));
+        let ended = self.waits(image, now).map(|left| left.is_zero());
+        let [has_waited, may_heal] = ended;
+        let state = Some((image.index(), ended));
         // The request that unfences this broker must come first: it names the logs that lack records.
         if known.is_none_or(|it| it.fenced || it.stopping) || self.answered == state {
             return Vec::new();
@@ -119,6 +127,8 @@ impl AfterRestart {
             let count = partitions.len();
             tracing::warn!(count, "the disk is an older copy: copying the replicas that it lacks");
             requests.push(ControllerRequest::ReplaceLost { broker, partitions });
+        } else if may_heal {
+            requests.extend(self.rebuild_unopened(image));
         }
         requests
     }
@@ -204,6 +214,34 @@ impl AfterRestart {
             is_copied.then_some((at, entry.leader_epoch))
         });
         newer.collect()
+    }
+
+    /// The request for new replicas instead of logs that cannot be opened. The balancer heals only
+    /// whole disks and brokers, because the controller knows of nothing else.
+    fn rebuild_unopened(&self, image: &Image) -> Option<ControllerRequest> {
+        let broker = self.table.me();
+        let known = image.broker(broker)?;
+        if image.metadata_version() < OPERATIONS_SINCE || image.settings().balance() == Balance::Off
+        {
+            return None;
+        }
+        let unopened = lost_replicas(image, &self.table).filter_map(|(topic, entry)| {
+            let at = TopicPartition::new(topic.id, entry.index);
+            let copies = entry.isr.iter().filter(|member| **member != broker).count();
+            let is_due = self.table.get(at).is_err()
+                && !known.offline.contains(&entry.replica(broker)?.directory)
+                && copies >= topic.insync_replicas_min();
+            is_due.then_some((at, entry.partition_epoch))
+        });
+        let partitions: Vec<_> = unopened.collect();
+        if partitions.is_empty() {
+            return None;
+        }
+        tracing::warn!(
+            count = partitions.len(),
+            "logs could not be opened for `heal_after_ms`: setting their files aside, and copying them from their leaders"
+        );
+        Some(ControllerRequest::RebuildInPlace { broker, partitions })
     }
 }
 

@@ -265,10 +265,23 @@ impl Assignment {
                     if self.directory(wanted.directory).is_some_and(|it| it.dir().is_full()) {
                         self.pending.insert(wanted.at);
                     }
+                    let reason = self.with_remedy(wanted, reason);
                     self.offline(wanted, reason);
                 }
             }
         }
+    }
+
+    /// Adds to the reason why a log cannot be opened that other replicas can replace it.
+    fn with_remedy(&self, wanted: &Wanted, reason: String) -> String {
+        if wanted.entry.replicas.len() == 1 {
+            return reason;
+        }
+        format!(
+            "{reason} (this replica is copied again from another broker after `heal_after_ms`, or at once by \
+             `thalweg cluster rebuild {}`)",
+            self.options.broker
+        )
     }
 
     fn open_log(&self, wanted: &Wanted) -> Result<(), String> {

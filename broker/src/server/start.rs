@@ -15,6 +15,7 @@ mod join;
 mod listening;
 mod lost_metadata;
 mod marks;
+mod metadata;
 mod parts;
 mod recovery;
 mod removal;
@@ -162,6 +163,7 @@ impl Broker {
         parts.retire_if_removed();
         parts.report_succession();
         parts.report_addresses();
+        parts.remember_peers();
         parts.upgrade_after_delay();
         parts.report_defaults();
         let assignment = parts.assign()?;

@@ -41,7 +41,8 @@ fn broker_of_another_cluster_is_refused() {
     let mut theirs = Cluster::start(2);
     assert!(theirs.stop_broker(2));
     let mut lost = theirs.config(2);
-    // Without its copy of the metadata, it only knows the brokers to join.
+    // Without its copy of the metadata and its list of peers, it only knows the brokers to join.
+    drop(std::fs::remove_file(lost.data_dirs[0].join("peers.checkpoint")));
     std::fs::remove_dir_all(lost.data_dirs[0].join("metadata")).unwrap();
     lost.join = ours.config(2).join;
     is_refused(lost, &["belongs to", "cluster"]);

@@ -18,6 +18,9 @@ const DIGITS: usize = 20;
 /// The suffix of a file that is not in place yet.
 const TEMPORARY: &str = "tmp";
 
+/// The suffix of a folder that was set aside.
+const FORGOTTEN: &str = "forgotten";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extension {
     Snapshot,
@@ -152,6 +155,25 @@ pub(crate) fn make(files: &dyn FileSystem, folder: &Path) -> Result<(), Metadata
         Some(parent) => io(parent, "sync the names in", files.sync_folder(parent)),
         None => Ok(()),
     }
+}
+
+/// Renames the folder durably, so that its broker copies the metadata again. Returns the new path.
+pub fn set_metadata_aside(
+    files: &dyn FileSystem,
+    folder: &Path,
+) -> Result<PathBuf, MetadataLogError> {
+    let mut aside = folder.with_extension(FORGOTTEN);
+    for number in 2_u32.. {
+        if !files.exists(&aside) {
+            break;
+        }
+        aside = folder.with_extension(format!("{FORGOTTEN}-{number}"));
+    }
+    io(folder, "set aside", files.rename(folder, &aside))?;
+    if let Some(parent) = folder.parent() {
+        io(parent, "sync the names in", files.sync_folder(parent))?;
+    }
+    Ok(aside)
 }
 
 /// Writes a new file under a temporary name and syncs it.

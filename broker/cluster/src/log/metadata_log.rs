@@ -162,12 +162,15 @@ pub enum MetadataLogError {
         reason: String,
     },
     /// A required file is missing. Nothing was changed.
-    #[error("{}: missing, but {} is there: the metadata folder is incomplete; restore it from a copy, even an older copy. {REPUBLISH}", path.display(), because.display())]
+    #[error("{}: missing, but {} is there: the metadata folder is incomplete. If other brokers have the metadata, move the folder away and start with `--join`; otherwise restore it from a copy, even an older copy. {REPUBLISH}", path.display(), because.display())]
     Missing {
         path: PathBuf,
         /// The file that proves that the missing one existed.
         because: PathBuf,
     },
+    /// The folder lacks entries that it has had. Nothing was changed.
+    #[error("{}: the metadata ends with entry {last}, but had entry {had}", folder.display())]
+    Outdated { folder: PathBuf, last: MetadataIndex, had: MetadataIndex },
     /// A later release wrote the file. Nothing was changed.
     #[error("{}: format {found}, this release knows 1 to {known}: start the later release", path.display())]
     Format {
@@ -236,6 +239,19 @@ fn without_copy(path: &Path, position: u64) -> String {
 }
 
 impl MetadataLogError {
+    /// Describes the damage of stored metadata, without advice. `None` for other errors.
+    pub fn damage(&self) -> Option<String> {
+        match self {
+            Self::Corrupt { path, position, reason }
+            | Self::DamagedVoter { path, position, reason, .. } => {
+                Some(format!("{}: at byte {position}: {reason}", path.display()))
+            }
+            Self::Missing { path, .. } => Some(format!("{} is missing", path.display())),
+            Self::Outdated { .. } => Some(self.to_string()),
+            _ => None,
+        }
+    }
+
     /// Whether the log accepts no more proposals.
     pub const fn is_final(&self) -> bool {
         !matches!(

@@ -9,9 +9,9 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId};
 
 use crate::controller::Registration;
 use crate::handle::MetadataHandle;
-use crate::log::metadata_log::{MetadataLog, MetadataLogError};
+use crate::log::metadata_log::{MetadataLog, MetadataLogError, MetadataPosition};
 use crate::log::observer::{Observer, ObserverStep};
-use crate::metadata::entry_id::MetadataIndex;
+use crate::metadata::entry_id::{EntryId, MetadataIndex};
 use crate::metadata::image::Image;
 use crate::peers::{ClusterReply, ControllerLink, Failure};
 use crate::registering::{Registering, RegisteringStep};
@@ -90,6 +90,24 @@ pub async fn join_cluster(
     };
     copy_until(log, options, &mut attempts, includes).await?;
     Ok((broker, epoch))
+}
+
+/// Waits until a controller offers its metadata.
+pub async fn find_controller(options: &JoinOptions<'_>) -> Result<(), JoinError> {
+    let mut attempts = Attempts::new(options);
+    let mut observer = Observer::new(MetadataPosition::After { last: EntryId::NONE });
+    loop {
+        let (call, timeout) = observer.fetch(Duration::ZERO);
+        let answer = options.controller.call(call, timeout).await;
+        if let Err(error) = &answer {
+            refuse_final(error)?;
+        }
+        let ObserverStep::Retry { after, problem } = observer.answered(answer) else {
+            return Ok(());
+        };
+        attempts.failed(problem)?;
+        tokio::time::sleep(after).await;
+    }
 }
 
 /// Registers a voter, whose metadata thread runs already, with the controller that the voters elect: maybe itself. Returns

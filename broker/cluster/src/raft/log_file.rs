@@ -11,12 +11,13 @@ use thalweg_storage::fs::FileSystem;
 use super::entries::metadata_entry;
 use super::log_content::{Item, LogContent};
 use super::log_items::{self, FORMAT, encode_head, encode_write};
-use super::types::{Entry, log_id, metadata_index};
+use super::types::{Entry, LogId, log_id, metadata_index};
 use crate::log::appended_file::{AppendedFile, position};
 use crate::log::file_log::FileMetadataLog;
 use crate::log::log_folder::{self, io, write_new};
 use crate::log::metadata_log::{MetadataLog, MetadataLogError};
 use crate::log::stored_error::StoredError;
+use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::voters::VoterId;
 
 /// The folder in that of the metadata.
@@ -31,6 +32,28 @@ const OBSOLETE_BYTES_MIN: u64 = 64 * 1024;
 /// Whether the folder `metadata` has the log of a voter.
 pub fn has_vote(files: &dyn FileSystem, metadata: &Path) -> bool {
     files.exists(&metadata.join(FOLDER).join(FILE))
+}
+
+/// Checks that the log of a voter, if there is one, is intact and continues `copy`, and that the two
+/// have all entries up to `synced`. An empty folder passes, because it belongs to no voter.
+pub fn check_folder(
+    files: &Arc<dyn FileSystem>,
+    metadata: &Path,
+    copy: &FileMetadataLog,
+    synced: MetadataIndex,
+) -> Result<(), MetadataLogError> {
+    let last = copy.last().index;
+    let index = |id: Option<LogId>| id.map_or(MetadataIndex::ZERO, |id| metadata_index(id.index));
+    // The last entry that only the copy can have.
+    let had = match LogFile::open(files, metadata)? {
+        None if last == MetadataIndex::ZERO => return Ok(()),
+        Some((_, content)) if index(content.last()) >= synced => index(content.purged()),
+        _ => synced,
+    };
+    if had > last {
+        return Err(MetadataLogError::Outdated { folder: metadata.to_owned(), last, had });
+    }
+    Ok(())
 }
 
 /// Appends the entries in the log of a voter to its copy of the metadata. A majority may have confirmed them, although this

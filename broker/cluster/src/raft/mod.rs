@@ -33,7 +33,7 @@ mod state_machine;
 mod types;
 
 pub use inbox::{Inbox, InboxError};
-pub use log_file::{forget_vote, has_vote, take_over_entries};
+pub use log_file::{check_folder, forget_vote, has_vote, take_over_entries};
 pub use log_items::check_voter_log;
 pub use log_store::RaftLog;
 pub use network::{Network, RemoteVoter, VoterLink};

@@ -1,7 +1,6 @@
 //! Recovers a cluster that has lost the majority of its voters, from the data folder of a stopped broker: describes its copy of
 //! the metadata, makes this broker the controller, or sets the metadata aside. Also makes a new cluster of a copy of the folder.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,14 +13,12 @@ use crate::base::{Clock, SystemClock};
 use crate::cluster::{
     ControllerView, FileMetadataLog, FileMetadataLogOptions, Image, MetadataLog, MetadataLogError,
     Partition, Proposal, Refusal, VoterId, Voters, forget_vote, has_vote, plan_new_cluster,
-    plan_recovery, take_over_entries,
+    plan_recovery, set_metadata_aside, take_over_entries,
 };
 use crate::config::{BrokerConfig, METADATA_FOLDER};
 use crate::server::peers::{PeerSecurity, SecretError, ask_others};
 use crate::server::tls::TlsError;
 use crate::transport::PeerError;
-
-const FORGOTTEN_FOLDER: &str = "metadata.forgotten";
 
 /// The time for other brokers to respond.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -114,8 +111,6 @@ pub enum RecoverError {
     /// A further data folder is none of this broker's.
     #[error("{} is no data folder of broker {broker}: nothing was changed; name the folders of one broker", dir.display())]
     OthersFolder { dir: PathBuf, broker: BrokerId },
-    #[error("cannot put {} aside: {source}", folder.display())]
-    PutAside { folder: PathBuf, source: io::Error },
 }
 
 /// Describes a stopped broker's copy of the metadata.
@@ -230,6 +225,8 @@ impl StoppedBroker {
         let image = self.log.image();
         let records = plan_recovery(&image, self.broker)?;
         let time = SystemClock::new().wall();
+        // Otherwise a start with a restored copy would wait for the former voters.
+        self.dir.forget_peers()?;
         // Before the change: Raft's log continues the metadata as it was.
         forget_vote(self.dir.fs().as_ref(), &folder)?;
         self.log.propose(Proposal { planned_on: image.changed(), time, records: &records })?;
@@ -290,14 +287,7 @@ impl StoppedBroker {
             }
         }
         let folder = self.dir.path().join(METADATA_FOLDER);
-        let names = std::iter::once(FORGOTTEN_FOLDER.to_owned())
-            .chain((2..).map(|number| format!("{FORGOTTEN_FOLDER}-{number}")));
-        let mut free = names.map(|name| self.dir.path().join(name)).filter(|path| !path.exists());
-        let aside = free.next().unwrap_or_else(|| folder.clone());
-        let fs = self.dir.fs();
-        let renamed = fs.rename(&folder, &aside).and_then(|()| fs.sync_folder(self.dir.path()));
-        renamed.map_err(|source| RecoverError::PutAside { folder, source })?;
-        Ok(aside)
+        Ok(set_metadata_aside(self.dir.fs().as_ref(), &folder)?)
     }
 }
 

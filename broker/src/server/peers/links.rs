@@ -51,6 +51,8 @@ pub(in crate::server) struct PeerLinks {
     images: SetOnce<watch::Receiver<Arc<Image>>>,
     /// Addresses that the metadata does not have yet.
     pub(super) announced: Announced,
+    /// The addresses of other brokers according to the disk, if the metadata is lost.
+    remembered: SetOnce<Vec<Address>>,
     controller: Link,
     /// The addresses of the controller, according to another broker.
     pub(super) referral: Mutex<Vec<Candidate>>,
@@ -80,6 +82,7 @@ impl PeerLinks {
             identity: Mutex::new(identity),
             images: SetOnce::new(),
             announced: Announced::default(),
+            remembered: SetOnce::new(),
             controller: Link::new("the cluster".to_owned(), Purpose::Broker, control, tasks),
             referral: Mutex::default(),
             named: Mutex::new(BrokerId::NONE),
@@ -100,6 +103,15 @@ impl PeerLinks {
     /// Sets the source of the metadata, which contains the addresses of the brokers. Only the first call has an effect.
     pub(in crate::server) fn follow(&self, images: watch::Receiver<Arc<Image>>) {
         let _ = self.images.set(images);
+    }
+
+    /// Adds addresses that are asked for the controller after all others. Only the first call has an effect.
+    pub(in crate::server) fn remember(&self, peers: Vec<Address>) {
+        drop(self.remembered.set(peers));
+    }
+
+    pub(in crate::server) fn remembers_peers(&self) -> bool {
+        self.remembered.initialized()
     }
 
     pub(super) fn credentials(&self) -> Credentials {
@@ -135,6 +147,7 @@ impl PeerLinks {
             candidates.extend(others.flat_map(|other| self.known(other.id)));
         }
         candidates.extend(self.options.join.iter().map(at));
+        candidates.extend(self.remembered.get().into_iter().flatten().map(at));
         candidates
     }
 

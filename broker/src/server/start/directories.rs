@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use thalweg_protocol::BrokerId;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{
-    DirState, JournalReport, LogDir, LogDirOptions, OpenFiles, Owner, RecentBudget, RunJobs,
+    DirState, JournalReport, LogDir, LogDirOptions, OpenDirError, OpenFiles, Owner, RecentBudget,
+    RunJobs,
 };
 
 use super::error::StartError;
@@ -20,6 +21,9 @@ use crate::partition::{
 
 /// Bytes that are reserved on each disk for checkpoints and deletes.
 const RESERVE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+/// More than the files without which a directory is refused.
+const DAMAGED_FILES_MAX: usize = 16;
 
 /// The threads of all log directories.
 #[derive(Debug, Default)]
@@ -65,7 +69,8 @@ pub(super) fn open_directories(
     let recent_bytes_max = config.storage.recent_batches_memory_max.bytes();
     let recent = RecentBudget::new(usize::try_from(recent_bytes_max).unwrap_or(usize::MAX));
     let open = |path: &PathBuf| {
-        let dir = LogDir::open_with(Arc::clone(fs), path, &owner, options.clone(), run_jobs)?;
+        let open = || LogDir::open_with(Arc::clone(fs), path, &owner, options.clone(), run_jobs);
+        let dir = open_mended(&**fs, path, &owner, open)?;
         if recent_bytes_max > 0 {
             dir.allow_recent_batches(&recent);
         }
@@ -73,6 +78,28 @@ pub(super) fn open_directories(
         Ok(dir)
     };
     config.data_dirs.iter().map(open).collect()
+}
+
+/// Opens a directory. In a cluster, damaged files are set aside first.
+fn open_mended(
+    fs: &dyn FileSystem,
+    path: &Path,
+    owner: &Owner,
+    open: impl Fn() -> Result<Arc<LogDir>, OpenDirError>,
+) -> Result<Arc<LogDir>, OpenDirError> {
+    for _ in 0..DAMAGED_FILES_MAX {
+        let error = match open() {
+            Ok(dir) => return Ok(dir),
+            Err(error) => error,
+        };
+        let Some(file) = LogDir::mend(fs, path, owner, &error)? else { return Err(error) };
+        tracing::error!(
+            file = %file.display(),
+            "a file was missing or damaged, and is written again: the replicas in its folder lead only after they have caught \
+             up with other brokers; check the disk"
+        );
+    }
+    open()
 }
 
 fn log_replay(dir: &LogDir) {

@@ -11,17 +11,17 @@ use tokio::sync::watch;
 
 use super::error::StartError;
 use super::listening::{Listening, RECOVERING};
-use super::lost_metadata::{last_irreplaceable_entry, record_loss, report_loss};
+use super::lost_metadata::{record_loss, report_loss};
 use super::marks::{add_marks, keep_marks};
 use super::security::{check_mode, note_opening};
 use super::sockets::endpoints;
 use super::supervision::{supervised, supervised_threads};
 use crate::cluster::{
     Broker, Claim, ControllerLink, ControllerRequest, ControllerRoute, ControllerService,
-    ControllerServiceOptions, FileMetadataLog, FileMetadataLogOptions, Found, Image, JoinOptions,
-    LivenessOptions, METADATA_VERSION, MetadataError, MetadataHandle, MetadataLog, MetadataOptions,
-    MetadataWorker, Publisher, Quorum, QuorumLog, QuorumOptions, RegisteredDirectory, Registration,
-    Rules, StartRole, copy_metadata, first_producer_id, has_vote, join_cluster, register_voter,
+    ControllerServiceOptions, FileMetadataLog, Found, Image, JoinOptions, LivenessOptions,
+    METADATA_VERSION, MetadataError, MetadataHandle, MetadataLog, MetadataOptions, MetadataWorker,
+    Publisher, Quorum, QuorumLog, QuorumOptions, RegisteredDirectory, Registration, Rules,
+    StartRole, copy_metadata, first_producer_id, has_vote, join_cluster, register_voter,
     start_role, take_part_in_elections,
 };
 use crate::config::METADATA_FOLDER;
@@ -35,9 +35,6 @@ pub(super) const JOIN_PATIENCE: Duration = Duration::from_secs(30);
 
 /// Requests that may wait for the metadata thread.
 const METADATA_REQUESTS_MAX: usize = 1_024;
-
-/// The size at which a snapshot replaces the metadata log.
-const METADATA_SNAPSHOT_BYTES: u64 = 8 * 1024 * 1024;
 
 /// The entries that a voter keeps for others that were away.
 const VOTER_ENTRIES_KEPT: u64 = 1_000;
@@ -80,14 +77,7 @@ impl Joining<'_> {
     /// Also returns the metadata that was on the disk.
     pub(super) fn join(&self) -> Result<(Membership, Arc<Image>), StartError> {
         let folder = self.metadata_folder();
-        let mut log = FileMetadataLog::open_synced(
-            Arc::clone(self.fs),
-            FileMetadataLogOptions {
-                folder: folder.clone(),
-                snapshot_log_bytes: METADATA_SNAPSHOT_BYTES,
-            },
-            last_irreplaceable_entry(self.directories),
-        )?;
+        let mut log = self.open_metadata()?;
         log.count_misfits(self.listening.metrics.broker.metadata_misfits.clone());
         let image = log.image();
         check_mode(&self.listening.config, &image)?;
@@ -97,7 +87,7 @@ impl Joining<'_> {
             image: &image,
             broker,
             configured: self.listening.config.cluster_id,
-            joins: !self.listening.config.join.is_empty(),
+            joins: !self.listening.config.join.is_empty() || self.links.remembers_peers(),
             has_vote: has_vote(self.fs.as_ref(), &folder),
             recovery: self.directories.iter().map(|dir| dir.recovery()).max().unwrap_or_default(),
             claim: self.directories.iter().find_map(|dir| {
@@ -237,7 +227,8 @@ impl Joining<'_> {
         self.links.set_identity(cluster, broker);
         let seen = images.clone();
         log.subscribe(Box::new(move |image| drop(seen.send_replace(image))));
-        let patience = log.image().is_empty().then_some(JOIN_PATIENCE);
+        let is_new = log.image().is_empty() && !self.links.remembers_peers();
+        let patience = is_new.then_some(JOIN_PATIENCE);
         let options = self.join_options(self.links.as_ref(), patience);
         let registration = self.registration(cluster, broker);
         let joined = join_cluster(&mut log, registration, &options);
@@ -250,7 +241,7 @@ impl Joining<'_> {
         Ok(running.registered(cluster, broker, epoch, true))
     }
 
-    fn join_options<'a>(
+    pub(super) fn join_options<'a>(
         &'a self,
         controller: &'a dyn ControllerLink,
         patience: Option<Duration>,

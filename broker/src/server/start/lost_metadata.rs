@@ -17,6 +17,10 @@ fn synced(directories: &[Arc<LogDir>]) -> Option<SyncedMetadata> {
     directories.iter().filter_map(|dir| dir.synced_metadata()).max()
 }
 
+pub(super) fn last_synced_entry(directories: &[Arc<LogDir>]) -> MetadataIndex {
+    synced(directories).map_or(MetadataIndex::ZERO, |synced| MetadataIndex::new(synced.index))
+}
+
 /// The last synced entry of a single broker. With other brokers, a truncated entry is copied again.
 pub(super) fn last_irreplaceable_entry(directories: &[Arc<LogDir>]) -> MetadataIndex {
     let alone = synced(directories).filter(|synced| synced.brokers == 1);

@@ -103,7 +103,7 @@ impl Properties {
         }
     }
 
-    fn encode(&self) -> String {
+    pub(super) fn encode(&self) -> String {
         let Self { identity, marks, recovery, claimed_by, has_journal, has_lost_frame } = self;
         let version = if *has_journal { VERSION_WITH_JOURNAL } else { VERSION };
         let Identity { node, directory, cluster } = identity;
@@ -122,7 +122,7 @@ impl Properties {
         format!("{text}crc32={:08x}\n", crc32fast::hash(text.as_bytes()))
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, String> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let text = std::str::from_utf8(bytes).map_err(|_| "it is not valid UTF-8".to_owned())?;
         let value = |key: &str| {
             let mut lines = text.lines();
@@ -138,8 +138,7 @@ impl Properties {
         };
         // Kafka has a file of the same name and version, without a checksum.
         let crc = need("crc32")?;
-        let covered = text.find("crc32=").and_then(|end| text.get(..end)).unwrap_or_default();
-        let expected = format!("{:08x}", crc32fast::hash(covered.as_bytes()));
+        let expected = checksum(text);
         if crc != expected {
             return Err(format!("the checksum is {expected}, but the file says {crc}"));
         }
@@ -182,6 +181,13 @@ impl Properties {
         Ok(Some(properties))
     }
 
+    /// Whether the directory's file has a valid checksum, even if a later release wrote it.
+    pub(super) fn is_intact(fs: &dyn FileSystem, dir: &Path) -> bool {
+        let bytes = fs.read_small(&dir.join(FILE), BYTES_MAX).unwrap_or_default();
+        let Ok(text) = std::str::from_utf8(&bytes) else { return false };
+        text.ends_with(&format!("crc32={}\n", checksum(text)))
+    }
+
     /// Replaces the directory's file durably.
     pub(super) fn store(&self, fs: &dyn FileSystem, dir: &Path) -> Result<(), OpenDirError> {
         let path = dir.join(FILE);
@@ -189,6 +195,12 @@ impl Properties {
             OpenDirError::Unusable { dir: dir.to_owned(), action: "write meta.properties", source }
         })
     }
+}
+
+/// The checksum of the lines above `crc32=`.
+fn checksum(text: &str) -> String {
+    let covered = text.find("crc32=").and_then(|end| text.get(..end)).unwrap_or_default();
+    format!("{:08x}", crc32fast::hash(covered.as_bytes()))
 }
 
 fn parse<T: std::str::FromStr>(key: &str, text: &str) -> Result<T, String> {

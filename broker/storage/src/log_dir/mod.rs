@@ -8,6 +8,7 @@
 //!                     recovery-point.checkpoint  log-start.checkpoint  boot.checkpoint
 //!                     high-watermark.checkpoint  last-append.checkpoint  synced-end.checkpoint
 //!                     metadata.checkpoint  metadata.lost
+//!                     peers.checkpoint                      unless the broker is alone
 //!                     journal.checkpoint  journal/...       until a clean stop
 //!                     <topic id>-<partition>/...            a partition
 //!                     <topic id>-<partition>.stray/...      a partition that the metadata does not know
@@ -26,8 +27,10 @@ mod identity;
 mod journaling;
 mod last_stop;
 mod marks;
+mod mending;
 mod metadata_witness;
 mod open;
+mod peers;
 mod points;
 mod reserve;
 mod shortage;

@@ -32,8 +32,10 @@ use crate::sync::FolderNames;
 const PROBE_FILE: &str = ".probe";
 /// The broker's metadata may be in the same directory as the partitions.
 const METADATA_FOLDER: &str = "metadata";
-/// Metadata that an administrator has set aside.
+/// Metadata that was set aside.
 const FORGOTTEN_METADATA: &str = "metadata.forgotten";
+/// Ends the name of a damaged file that was set aside.
+pub(super) const DAMAGED_SUFFIX: &str = ".damaged";
 
 #[derive(Clone, Debug)]
 pub struct LogDirOptions {
@@ -114,10 +116,7 @@ impl LogDir {
             // Check this before the lock file is created in a folder that may belong to something else.
             refuse_strangers(&*fs, path)?;
         }
-        let guard = fs.lock(&path.join(LOCK_FILE)).map_err(|source| match source.kind() {
-            io::ErrorKind::WouldBlock => OpenDirError::Locked { dir: path.to_owned() },
-            _ => unusable(path, "lock it", source),
-        })?;
+        let guard = lock(&*fs, path)?;
         probe(&*fs, path)?;
         // After a kill the page cache can contain names that a power failure would revert. Sync them, so that the files
         // found below cannot disappear any more.
@@ -276,6 +275,7 @@ impl fmt::Debug for LogDir {
 /// Whether the broker creates files of this name in a log directory. Excludes the folders of partitions.
 pub(super) fn is_known(name: &str) -> bool {
     let name = name.strip_suffix(".tmp").unwrap_or(name);
+    let name = name.strip_suffix(DAMAGED_SUFFIX).unwrap_or(name);
     let fixed = [LOCK_FILE, PROBE_FILE, CLEAN_FILE, reserve::FILE, identity::FILE, METADATA_FOLDER];
     // `lost+found` is in the root of an ext4 file system.
     fixed.contains(&name)
@@ -290,7 +290,15 @@ fn is_journal(name: &str) -> bool {
     [JOURNAL_FOLDER, DAMAGED_JOURNAL_FOLDER].contains(&name)
 }
 
-fn unusable(dir: &Path, action: &'static str, source: io::Error) -> OpenDirError {
+/// Excludes other processes until the result is dropped.
+pub(super) fn lock(fs: &dyn FileSystem, dir: &Path) -> Result<Box<dyn Send + Sync>, OpenDirError> {
+    fs.lock(&dir.join(LOCK_FILE)).map_err(|source| match source.kind() {
+        io::ErrorKind::WouldBlock => OpenDirError::Locked { dir: dir.to_owned() },
+        _ => unusable(dir, "lock it", source),
+    })
+}
+
+pub(super) fn unusable(dir: &Path, action: &'static str, source: io::Error) -> OpenDirError {
     OpenDirError::Unusable { dir: dir.to_owned(), action, source }
 }
 
