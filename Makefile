@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips damage sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -69,6 +69,9 @@ sim: ## the simulated crashes: make sim N=1000000 SEED=7
 
 flips: ## every bit of every batch header and side file of a replica, flipped in turn; STEP=10 takes every tenth
 	STEP=$(or $(STEP),1) $(TEST) --lib -- --include-ignored --nocapture flips::every_nth
+
+damage: ## each kind of file is lost or wrong, on one of three brokers and on a single broker: make damage CELLS='three metadata/' SEED=7
+	CELLS='$(or $(CELLS),all)' $(TEST) --test damage -- --include-ignored --nocapture
 
 # N chooses the number of faults instead of the time.
 chaos: ## every kind of fault on three brokers, and a checker for all that their clients see: make chaos MINUTES=5 SEED=7; ALL=1 secures them, and runs all features

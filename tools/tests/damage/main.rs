@@ -1,0 +1,72 @@
+//! The matrix of damage: each kind of file and folder of a broker is missing, shortened, zeroed in
+//! a sector, overwritten by a sector of a sibling, or replaced by an older copy.
+//!
+//! | brokers | requirement |
+//! |---|---|
+//! | three, of which one is damaged | Readers get what they got before, whichever broker leads. The cluster heals without a command. |
+//! | one | Readers get what they got before or an error that names the damage, or the start is refused. |
+//!
+//! Several *sites* run side by side, each with brokers of its own. A site fills its topics once,
+//! and keeps the data folders as they are after a kill and after a clean stop. The kinds of files
+//! come from these folders. Each *scene* restores the folders, applies the damage of some *cells*,
+//! and starts the brokers. Cells share a scene only if they damage different partitions.
+//!
+//! `CELLS` selects cells by words of their names, or `all`; without it a sample runs. `SEED` chooses
+//! the sample, and the files and sectors. `THALWEG` names another binary. `PATIENCE` has the seconds for
+//! which a scene may wait.
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    unreachable_pub,
+    reason = "tests fail by panicking"
+)]
+
+mod brokers;
+mod cell;
+mod content;
+mod damage;
+mod files;
+mod readers;
+mod site;
+mod table;
+mod verdict;
+
+use std::sync::Mutex;
+
+use thalweg_harness::{number, runtime, say};
+
+use crate::cell::{Selection, Size};
+use crate::site::Site;
+use crate::table::Table;
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn damaged_files_heal_or_are_named() {
+    let selection = Selection {
+        seed: number("SEED").unwrap_or(1),
+        words: std::env::var("CELLS").ok().filter(|words| !words.is_empty()),
+    };
+    // A site mostly waits for elections and timers.
+    let sites = if selection.is_sample() {
+        [(Size::Three, 2), (Size::One, 1)]
+    } else {
+        [(Size::Three, 3), (Size::One, 1)]
+    };
+    let table = Mutex::new(Table::default());
+    std::thread::scope(|scope| {
+        for (size, count) in sites.into_iter().filter(|(size, _)| selection.may_include(*size)) {
+            let (selection, table) = (&selection, &table);
+            let run = move || async move { Site::build(size).await.run(selection, table).await };
+            for _ in 0..count {
+                scope.spawn(move || runtime().block_on(run()));
+            }
+        }
+    });
+    let table = table.into_inner().unwrap();
+    say(&table.to_string());
+    assert!(table.has_results(), "vacuous: no cell was selected");
+    let seed = selection.seed;
+    assert_eq!(table.failures(), 0, "cells have failed; repeat: make damage SEED={seed} CELLS=…");
+}
