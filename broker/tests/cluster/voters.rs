@@ -80,6 +80,30 @@ async fn voter_without_its_disk_gets_another_vote() {
     second_broker_votes(&mut cluster).await;
 }
 
+/// Only the folder `metadata` is older, so the disk still has the right mark.
+#[tokio::test]
+async fn voter_with_older_metadata_gives_up_its_vote() {
+    let mut cluster = three_voters().await;
+    let former = cluster.voters(1).of(SECOND).unwrap();
+    let metadata = cluster.config(2).data_dirs[0].join("metadata");
+    let backup = cluster.config(2).data_dirs[0].with_extension("backup");
+    assert!(cluster.stop_broker(2));
+    copy_folder(&metadata, &backup);
+    cluster.start_broker(2);
+    let has_peers = || metadata.with_file_name("peers.checkpoint").exists();
+    until("the peers are stored", has_peers).await;
+    assert!(cluster.stop_broker(2));
+    std::fs::remove_dir_all(&metadata).unwrap();
+    std::fs::rename(&backup, &metadata).unwrap();
+
+    let mut config = cluster.config(2);
+    config.join.clear();
+    cluster.start_with(2, config);
+    members_until(&cluster, 1, |voters| !voters.contains(&former)).await;
+    assert!(metadata.with_extension("forgotten").join("raft/voter.log").exists());
+    second_broker_votes(&mut cluster).await;
+}
+
 #[tokio::test]
 async fn voter_from_an_older_backup_gives_up_its_vote() {
     let mut cluster = three_voters().await;

@@ -604,6 +604,30 @@ fn unclean_replica_is_reported_late() {
 }
 
 #[test]
+fn missing_folder_is_rebuilt_only_after_heal_after() {
+    let (mut world, at) = World::with_events();
+    let directory = DirectoryId::from_bytes([9; 16]);
+    world.register(OTHER, directory);
+    let mut entry = PartitionEntry::clone(world.image.partition(at).unwrap());
+    entry.replicas.push(ReplicaEntry { broker: OTHER, directory });
+    entry.isr = vec![OTHER];
+    entry.leader = OTHER;
+    world.change(at, entry);
+    world.running = None;
+    world.fs.remove_folder(&Path::new("/data").join(at.to_string())).unwrap();
+    world.restart();
+    world.apply();
+    world.unfence();
+    let epoch = world.image.broker(ME).unwrap().epoch;
+    let table = Arc::clone(&world.assignment().options.table);
+    let mut after = AfterRestart::new(epoch, table, Arc::clone(&world.image), Monotonic::ZERO);
+    assert_eq!(after.due(&world.image, Monotonic::from_ms(899_999)), []);
+    let partitions = vec![(at, world.image.partition(at).unwrap().partition_epoch)];
+    let rebuild = ControllerRequest::RebuildInPlace { broker: ME, partitions };
+    assert_eq!(after.due(&world.image, Monotonic::from_ms(900_000)), [rebuild]);
+}
+
+#[test]
 fn journals_leave_open_files_for_reads() {
     let world = World::with_second_disk(Some(Arc::new(SimDisk::new(2))));
     let (assignment, _) = world.running.as_ref().unwrap();
