@@ -11,6 +11,7 @@ mod groups;
 mod membership;
 mod mirrors;
 mod moves;
+mod problems;
 mod queues;
 mod registry;
 mod remote;
@@ -42,6 +43,7 @@ pub use groups::{GroupListing, PlannedReset, ResetTo};
 pub use membership::VoterChoice;
 pub use mirrors::{MirrorAppend, MirrorEnds, MirrorError};
 pub use moves::{AlterCluster, PartitionMove};
+pub use problems::{ClusterProblem, ClusterProblems};
 pub use queues::{GroupSetting, NewQueue};
 pub use registry::RegistryResponse;
 pub use remote::{

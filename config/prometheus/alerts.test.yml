@@ -1164,6 +1164,33 @@ tests:
               summary: 'Broker one cannot read what groups have committed.'
               description: 'Groups of a partition of __consumer_offsets wait until it can.'
 
+  - name: ThalwegRegistryNotLoaded is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_registry_load_failed{job="thalweg",instance="one"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegRegistryNotLoaded
+        exp_alerts: []
+
+  - name: ThalwegRegistryNotLoaded rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_registry_load_failed{job="thalweg",instance="one"}'
+        values: '1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegRegistryNotLoaded
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one cannot load the schema registry.'
+              description: 'Calls of the registry fail. `thalweg cluster check` says why.'
+
   - name: ThalwegGroupSeriesLeftOut is silent
     interval: 1m
     input_series:
@@ -1299,6 +1326,33 @@ tests:
             exp_annotations:
               summary: 'Nothing expires by age on broker one, because its clock may be wrong.'
               description: 'Its disks may fill. Correct the clock; if it is right, run `thalweg cluster resume-expiry BROKER`.'
+
+  - name: ThalwegDefaultsDiffer is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_differing_defaults{job="thalweg",instance="one"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegDefaultsDiffer
+        exp_alerts: []
+
+  - name: ThalwegDefaultsDiffer rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_differing_defaults{job="thalweg",instance="one"}'
+        values: '1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegDefaultsDiffer
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one sees different defaults for topics.'
+              description: '`thalweg cluster check` names the settings and the brokers.'
 
   - name: ThalwegBalancerBlocked is silent
     interval: 1m
@@ -1591,6 +1645,33 @@ tests:
             exp_annotations:
               summary: 'Replicas on one hold other bytes than their leaders.'
               description: '1 have stopped, so that both sides can be compared.'
+
+  - name: ThalwegReplicasDamaged is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_damaged_replicas{job="thalweg",instance="one"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegReplicasDamaged
+        exp_alerts: []
+
+  - name: ThalwegReplicasDamaged rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_damaged_replicas{job="thalweg",instance="one"}'
+        values: '1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegReplicasDamaged
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Replicas on one stay damaged.'
+              description: 'Their records are not repaired. `thalweg cluster check` names them.'
 
   - name: ThalwegRecordsLost is silent
     interval: 1m

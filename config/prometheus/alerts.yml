@@ -231,6 +231,15 @@ groups:
           summary: 'Nothing expires by age on broker {{ $labels.instance }}, because its clock may be wrong.'
           description: 'Its disks may fill. Correct the clock; if it is right, run `thalweg cluster resume-expiry BROKER`.'
 
+      - alert: ThalwegDefaultsDiffer
+        expr: 'thalweg_differing_defaults > 0'
+        for: 1h
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Broker {{ $labels.instance }} sees different defaults for topics.'
+          description: '`thalweg cluster check` names the settings and the brokers.'
+
       - alert: ThalwegBalancerBlocked
         expr: 'max by (job) (thalweg_balancer_obstacles) > 0'
         for: 15m
@@ -319,6 +328,15 @@ groups:
         annotations:
           summary: 'Replicas on {{ $labels.instance }} hold other bytes than their leaders.'
           description: '{{ $value }} have stopped, so that both sides can be compared.'
+
+      - alert: ThalwegReplicasDamaged
+        expr: 'thalweg_damaged_replicas > 0'
+        for: 5m
+        labels:
+          severity: page
+        annotations:
+          summary: 'Replicas on {{ $labels.instance }} stay damaged.'
+          description: 'Their records are not repaired. `thalweg cluster check` names them.'
 
       - alert: ThalwegRecordsLost
         expr: 'increase(thalweg_lost_ranges_total[1h]) > 0'
@@ -415,6 +433,15 @@ groups:
         annotations:
           summary: 'Broker {{ $labels.instance }} cannot read what groups have committed.'
           description: 'Groups of a partition of __consumer_offsets wait until it can.'
+
+      - alert: ThalwegRegistryNotLoaded
+        expr: 'thalweg_registry_load_failed > 0'
+        for: 5m
+        labels:
+          severity: page
+        annotations:
+          summary: 'Broker {{ $labels.instance }} cannot load the schema registry.'
+          description: 'Calls of the registry fail. `thalweg cluster check` says why.'
 
       - alert: ThalwegGroupSeriesLeftOut
         expr: 'thalweg_group_series_left_out > 0'

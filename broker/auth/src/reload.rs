@@ -27,6 +27,8 @@ const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 #[derive(Clone)]
 pub struct Reloader {
     watched: Arc<Mutex<Vec<Watched>>>,
+    /// Apart from `watched`, which is locked while files are read.
+    failure: Arc<Mutex<Option<String>>>,
     audit: Audit,
     metrics: Arc<SecurityMetrics>,
 }
@@ -49,7 +51,12 @@ type Content = Result<Vec<u8>, io::ErrorKind>;
 
 impl Reloader {
     pub(crate) fn new(audit: Audit, metrics: Arc<SecurityMetrics>) -> Self {
-        Self { watched: Arc::default(), audit, metrics }
+        Self { watched: Arc::default(), failure: Arc::default(), audit, metrics }
+    }
+
+    /// The subject and the error of the first value whose changed files cannot be used.
+    pub fn failure(&self) -> Option<String> {
+        self.failure.locked().clone()
     }
 
     /// Calls `load` now, and again whenever one of `files` has changed. After an error the receiver keeps its value.
@@ -100,6 +107,8 @@ impl Reloader {
         }
         let failing = all.iter().filter(|watched| watched.error.is_some()).count();
         self.metrics.reloads_failing.set(amount(failing as u64));
+        let describe = |it: &Watched| Some(format!("{}: {}", it.subject, it.error.as_ref()?));
+        *self.failure.locked() = all.iter().find_map(describe);
     }
 
     /// A failed load is repeated each time: a certificate may become valid without a change of its file.
@@ -177,6 +186,7 @@ mod tests {
             reloader.reload_changed();
             assert_eq!(**number.borrow(), expected);
             assert!(metrics.render().contains(&format!("\nthalweg_reloads_failing {failing}\n")));
+            assert_eq!(reloader.failure().is_some(), failing > 0);
         }
         let outcomes: Vec<_> = capture.lines().iter().map(|line| line["outcome"].clone()).collect();
         assert_eq!(outcomes, ["reloaded", "reload_failed", "reloaded"]);

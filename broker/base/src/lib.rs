@@ -1,6 +1,6 @@
 //! The basics that all parts of a broker share: clocks, CPU time of processes, readiness, supervised tasks, parallel and
 //! blocking work, and sizes and times as text. Above these lie the settings ([`config`]), [`metrics`] and sockets
-//! ([`transport`]). [`GroupPosition`] is here because the metrics and the tools share it.
+//! ([`transport`]). [`GroupPosition`] and [`Problem`] are here because brokers and tools share them.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
@@ -18,6 +18,7 @@ pub mod metrics;
 mod operations;
 mod parallel;
 mod pauses;
+mod problems;
 mod process;
 mod queue_progress;
 mod read_pool;
@@ -37,6 +38,7 @@ pub use load::LoadMeter;
 pub use operations::{Operation, Operations};
 pub use parallel::parallel_for_each;
 pub use pauses::Pauses;
+pub use problems::{Problem, ProblemKind};
 pub use process::{own_cpu, process_cpu};
 pub use queue_progress::{QueueFigures, QueueProgress};
 pub use read_pool::ReadPool;

@@ -5,12 +5,23 @@ use std::sync::{Arc, Mutex};
 
 use thalweg_foundation::MutexExt;
 
-/// The state behind `/readyz`. Each part sets and removes its own reason. Cheap to clone; clones share their state.
+use crate::problems::ProblemKind;
+
+/// The state behind `/readyz`, and the parts' entries in the cluster's list of problems. Each part sets and removes its own
+/// reason. Cheap to clone; clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct Readiness {
-    /// For each part, whether the broker is ready despite the problem, and the reason.
     /// The map is consistent even after a panic, because every change is a single call.
-    reasons: Arc<Mutex<BTreeMap<String, (bool, String)>>>,
+    reasons: Arc<Mutex<BTreeMap<String, Reason>>>,
+}
+
+#[derive(Debug)]
+struct Reason {
+    /// Whether the broker is ready despite the problem.
+    is_ready: bool,
+    /// `None` if only `/readyz` shows the problem.
+    kind: Option<ProblemKind>,
+    text: String,
 }
 
 impl Readiness {
@@ -18,14 +29,25 @@ impl Readiness {
         Self::default()
     }
 
-    /// Reports that `part` is not ready. Replaces its previous reason.
+    /// Reports that `part` is not ready. Replaces its previous reason, as all reports do.
     pub fn not_ready(&self, part: impl Into<String>, reason: impl Into<String>) {
-        self.reasons.locked().insert(part.into(), (false, reason.into()));
+        self.fail(part, ProblemKind::NotReady, reason);
     }
 
-    /// Reports that `part` is ready but has a problem. Replaces its previous reason.
+    /// Reports that `part` is not ready, with an entry of this kind in the list of problems.
+    pub fn fail(&self, part: impl Into<String>, kind: ProblemKind, reason: impl Into<String>) {
+        self.set(part.into(), Reason { is_ready: false, kind: Some(kind), text: reason.into() });
+    }
+
+    /// Reports that `part` is ready but has a problem, with an entry of this kind in the list of problems. The name of the
+    /// part must not contain that of a user's topic.
+    pub fn report(&self, part: impl Into<String>, kind: ProblemKind, problem: impl Into<String>) {
+        self.set(part.into(), Reason { is_ready: true, kind: Some(kind), text: problem.into() });
+    }
+
+    /// Like [`Self::report`], but only for `/readyz`: for a problem that the check of the cluster finds by itself.
     pub fn limited(&self, part: impl Into<String>, problem: impl Into<String>) {
-        self.reasons.locked().insert(part.into(), (true, problem.into()));
+        self.set(part.into(), Reason { is_ready: true, kind: None, text: problem.into() });
     }
 
     /// Reports that `part` is ready.
@@ -35,7 +57,7 @@ impl Readiness {
 
     /// Whether all parts are ready.
     pub fn is_ready(&self) -> bool {
-        self.reasons.locked().values().all(|(is_ready, _)| *is_ready)
+        self.reasons.locked().values().all(|reason| reason.is_ready)
     }
 
     /// The parts that are not ready with their reasons, ordered by name.
@@ -48,10 +70,21 @@ impl Readiness {
         self.parts(true)
     }
 
-    fn parts(&self, ready: bool) -> Vec<(String, String)> {
+    /// The kind, the part and the reason of each entry for the list of problems.
+    pub fn listed(&self) -> Vec<(ProblemKind, String, String)> {
         let parts = self.reasons.locked();
-        let chosen = parts.iter().filter(|(_, (is_ready, _))| *is_ready == ready);
-        chosen.map(|(part, (_, reason))| (part.clone(), reason.clone())).collect()
+        let listed = parts.iter().filter_map(|(part, it)| Some((it.kind?, part, it)));
+        listed.map(|(kind, part, reason)| (kind, part.clone(), reason.text.clone())).collect()
+    }
+
+    fn set(&self, part: String, reason: Reason) {
+        self.reasons.locked().insert(part, reason);
+    }
+
+    fn parts(&self, is_ready: bool) -> Vec<(String, String)> {
+        let parts = self.reasons.locked();
+        let chosen = parts.iter().filter(|(_, reason)| reason.is_ready == is_ready);
+        chosen.map(|(part, reason)| (part.clone(), reason.text.clone())).collect()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Decides whether the cluster is healthy, and whether it can spare a broker.
 //!
-//! Pure: the inputs are an image and what is known about the contact with other brokers. A replica or voter counts only if it
+//! Pure: the inputs are an image and the answers of the brokers. A replica or voter counts only if it
 //! could take over now: its broker runs, answers and is not sick, and the replica is in sync.
 //!
 //! | after the stop | verdict |
@@ -8,20 +8,24 @@
 //! | the metadata may be outdated | problem, whatever it says |
 //! | the voters that count are no majority | problem |
 //! | too few replicas of a partition count for a leader, or for `min.insync.replicas` | problem |
+//! | the replicas that count all wait for a repair, which the stopped replica could give | problem |
 //! | the same would hold with all replicas and voters healthy | warning: waiting would not help |
+//!
+//! All other problems are no reason to keep a broker running.
+
+mod partitions;
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use thalweg_base::config::Disagreement;
-use thalweg_protocol::BrokerId;
+use thalweg_base::{Problem, ProblemKind};
+use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 
+use self::partitions::Partitions;
 use crate::controller::is_healthy;
 use crate::metadata::image::{Broker, Image, Partition, Replica, Topic};
 use crate::metadata::record::OPERATIONS_SINCE;
-
-/// The number of partitions that a message names. It counts the others.
-const NAMED_MAX: usize = 3;
+use crate::own_problem::OwnProblem;
 
 /// From this number of brokers on, the controller chooses several voters.
 const QUORUM_BROKERS_MIN: usize = 3;
@@ -35,12 +39,17 @@ pub(crate) struct Contact {
     pub(crate) silent: Vec<BrokerId>,
     /// Voters whose broker lacks the log in which they vote, because its disk was replaced.
     pub(crate) without_vote: Vec<BrokerId>,
+    /// The problems that each broker has reported about itself.
+    pub(crate) problems: BTreeMap<BrokerId, Vec<OwnProblem>>,
 }
 
-/// Something that an operator should know.
+/// Whether the user may see the topic with this name.
+pub(crate) type Shows<'a> = &'a (dyn Fn(&str) -> bool + Sync);
+
+/// The cause of a broker's sickness.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The kind, for programs. `docs/operating/checking.md` lists the codes.
+    /// The kind, for programs.
     pub code: &'static str,
     pub message: String,
 }
@@ -49,9 +58,11 @@ pub struct Finding {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CheckResult {
     /// The reasons why the check fails.
-    pub problems: Vec<Finding>,
+    pub problems: Vec<Problem>,
     /// Consequences of the stop that no waiting would avoid, and flaws that do not fail the check.
-    pub warnings: Vec<Finding>,
+    pub warnings: Vec<Problem>,
+    /// The number of mirrors. Their copiers report in a group, which only a client reads.
+    pub mirrors: usize,
 }
 
 /// The lack that a partition has or would have, the worst first.
@@ -59,6 +70,8 @@ pub struct CheckResult {
 enum Shortage {
     NoLeader,
     BelowMinimum,
+    /// Only the replica to stop may have the records that are damaged on the others.
+    LastIntactCopy,
     UnderReplicated,
     /// The partition has fewer replicas than the factor of its topic, or still copies the missing replicas.
     MissingReplicas,
@@ -69,31 +82,42 @@ enum Shortage {
 }
 
 /// Checks that `stop` may be stopped, or without a broker, that nothing is wrong at all.
-pub(crate) fn check(image: &Image, contact: &Contact, stop: Option<BrokerId>) -> CheckResult {
-    let check = Check { image, contact, stop };
-    let mut result = CheckResult::default();
+pub(crate) fn check(
+    image: &Image,
+    contact: &Contact,
+    stop: Option<BrokerId>,
+    shows: Shows<'_>,
+) -> CheckResult {
+    let check = Check { image, contact, stop, shows };
+    let mirrors = image.topics().filter(|topic| topic.is_mirror()).count();
+    let mut result = CheckResult { mirrors, ..CheckResult::default() };
     if !contact.is_current {
         let message =
             "no controller confirms that the metadata is current, so no leaderships can move";
-        result.problems.push(Finding::new("no-controller", message));
+        result.add(Problem::new(ProblemKind::NoController, message));
     }
     if let Some(unknown) = stop.filter(|broker| image.broker(*broker).is_none()) {
         let message = format!("the cluster has no broker {unknown}");
-        result.problems.push(Finding::new("unknown-broker", message));
+        result.add(Problem::new(ProblemKind::UnknownBroker, message));
         return result;
     }
     check.voters(&mut result);
     check.partitions(&mut result);
     if stop.is_none() {
         // Only a warning, because the brokers differ during every rolling change of their files.
-        let warning = |found: &Disagreement| Finding::new(Disagreement::CODE, found.message());
-        result.warnings.extend(image.settings().disagreements().iter().map(warning));
+        for found in image.settings().disagreements() {
+            result.add(Problem::new(ProblemKind::DefaultsDiffer, found.message()));
+        }
         check.store(&mut result);
     }
     // Before a stop, the state of other brokers only explains the problems.
     if stop.is_none() || !result.passes() {
         let others = image.brokers().filter(|broker| Some(broker.id) != stop);
         result.problems.extend(others.filter_map(|broker| check.broker(broker)));
+    }
+    if stop.is_none() {
+        check.own_problems(&mut result);
+        check.single_replicas(&mut result);
     }
     result
 }
@@ -117,27 +141,81 @@ struct Check<'a> {
     image: &'a Image,
     contact: &'a Contact,
     stop: Option<BrokerId>,
+    shows: Shows<'a>,
 }
 
 impl Check<'_> {
-    /// The worst problem of a broker.
-    fn broker(&self, broker: &Broker) -> Option<Finding> {
-        let (code, state) = if broker.fenced {
-            ("broker-down", "is down, or has not finished its start".to_owned())
+    /// The worst problem of a broker, as far as the metadata and the contact show it.
+    fn broker(&self, broker: &Broker) -> Option<Problem> {
+        let (kind, state) = if broker.fenced {
+            (ProblemKind::BrokerDown, "is down, or has not finished its start".to_owned())
         } else if broker.stopping {
-            ("broker-stopping", "is stopping".to_owned())
+            (ProblemKind::BrokerStopping, "is stopping".to_owned())
         } else if let Some(sickness) = cause_of_sickness(self.image, broker) {
-            ("broker-sick", format!("is sick: {sickness}"))
+            (ProblemKind::BrokerSick, format!("is sick: {sickness}"))
         } else if self.contact.silent.contains(&broker.id) {
-            ("broker-silent", format!("does not answer at {}", broker.addresses()))
+            (ProblemKind::BrokerSilent, format!("does not answer at {}", broker.addresses()))
         } else if self.has_offline_replica(broker) {
-            ("directory-offline", "has a log directory that is missing or unusable".to_owned())
+            let state = "has a log directory that is missing or unusable";
+            (ProblemKind::DirectoryOffline, state.to_owned())
         } else if self.contact.without_vote.contains(&broker.id) {
-            ("voter-rebuilding", "does not vote until it has copied the metadata".to_owned())
+            let state = "does not vote until it has copied the metadata";
+            (ProblemKind::VoterRebuilding, state.to_owned())
         } else {
             return None;
         };
-        Some(Finding::new(code, format!("broker {} {state}", broker.id)))
+        Some(Problem::new(kind, format!("broker {} {state}", broker.id)).of_broker(broker.id))
+    }
+
+    fn own_problems(&self, result: &mut CheckResult) {
+        for (broker, problems) in &self.contact.problems {
+            let is_about = |problem: &Problem| problem.broker == Some(*broker);
+            for own in problems.iter().filter(|own| !own.is(ProblemKind::NotReady)) {
+                result.add(self.own_problem(*broker, own));
+            }
+            // A broker with a problem is often not ready, too, which would say nothing new.
+            if !result.problems.iter().any(is_about)
+                && let Some(own) = problems.iter().find(|own| own.is(ProblemKind::NotReady))
+            {
+                result.add(self.own_problem(*broker, own));
+            }
+        }
+    }
+
+    fn own_problem(&self, broker: BrokerId, own: &OwnProblem) -> Problem {
+        let mut partitions = Partitions::default();
+        for at in &own.partitions {
+            if let Some(topic) = self.image.topic(at.topic) {
+                self.add(&mut partitions, topic, at.partition);
+            }
+        }
+        partitions.add_unnamed(own.unlisted);
+        let is_hidden = |topic: &Topic| !topic.internal && !(self.shows)(topic.name.as_str());
+        let mut named = self.image.topics().filter(|it| own.detail.contains(it.name.as_str()));
+        let detail = if named.any(|topic| is_hidden(topic)) { "" } else { own.detail.as_str() };
+        let message = match (partitions.is_empty(), detail) {
+            (true, "") => own.summary.clone(),
+            (true, _) => format!("{}: {detail}", own.summary),
+            (false, "") => format!("{}: {partitions}", own.summary),
+            (false, _) => format!("{}: {partitions}; {detail}", own.summary),
+        };
+        let problem = Problem {
+            code: own.code.clone(),
+            is_warning: own.is_warning,
+            broker: None,
+            message,
+            remedy: own.remedy.clone(),
+            topics: partitions.into_topics(),
+        };
+        problem.of_broker(broker)
+    }
+
+    fn add(&self, partitions: &mut Partitions, topic: &Topic, index: PartitionIndex) {
+        if (self.shows)(topic.name.as_str()) {
+            partitions.add(topic.name.as_str(), index);
+        } else {
+            partitions.add_unnamed(1);
+        }
     }
 
     fn store(&self, result: &mut CheckResult) {
@@ -148,12 +226,39 @@ impl Check<'_> {
                 "tiered topics ({topics}) get no leaders until the store is attached: run `thalweg remote attach --take-over`, \
                  or for a drill leave out that option. A backup needs no store if it is restored with --without-tiering"
             );
-            result.problems.push(Finding::new("store-awaited", message));
+            result.add(Problem::new(ProblemKind::StoreAwaited, message));
         }
         // Only a warning: producers and consumers go on, and no other broker is needed more because of it.
-        result.warnings.extend(tiering.problems().iter().map(|(broker, problem)| {
-            Finding::new("store-unusable", format!("broker {broker} cannot upload: {problem}"))
-        }));
+        for (broker, cause) in tiering.problems() {
+            let tiered = self.image.topics().filter(|topic| topic.is_tiered());
+            let names = tiered.map(|it| it.name.to_string()).filter(|name| (self.shows)(name));
+            let message = format!("broker {broker} cannot upload: {cause}");
+            let problem = Problem::new(ProblemKind::StoreUnusable, message);
+            result.add(problem.of_broker(*broker).with_topics(names));
+        }
+    }
+
+    /// Warns of partitions without a second replica, if another broker could hold one.
+    fn single_replicas(&self, result: &mut CheckResult) {
+        let brokers = self.image.brokers().len();
+        let mut single = Partitions::default();
+        for (topic, partition) in self.image.partitions() {
+            let may_grow = topic.internal || topic.factor.is_some_and(|it| it.replicas > 1);
+            if brokers > 1 && partition.settled_count() == 1 && !may_grow {
+                self.add(&mut single, topic, partition.index);
+            }
+        }
+        if single.is_empty() {
+            return;
+        }
+        let message = format!("a single replica, which would be lost with its disk: {single}");
+        let topics = single.into_topics();
+        let topic = if let [only] = topics.as_slice() { only.as_str() } else { "TOPIC" };
+        let factor = brokers.min(QUORUM_BROKERS_MIN);
+        let remedy =
+            format!("`thalweg topic alter {topic} --replication-factor {factor}` adds copies");
+        let problem = Problem::new(ProblemKind::SingleReplica, message);
+        result.add(problem.with_remedy(remedy).with_topics(topics));
     }
 
     /// A lost disk stays registered, but no longer matters once its replicas were copied to another disk.
@@ -187,7 +292,7 @@ impl Check<'_> {
                 "healthy voters {verb} {counted} of {}, which is no majority: no leader could be elected",
                 voters.len()
             );
-            result.problems.push(Finding::new("no-majority", message));
+            result.add(Problem::new(ProblemKind::NoMajority, message));
         }
     }
 
@@ -200,12 +305,12 @@ impl Check<'_> {
         if more_follow {
             let message =
                 format!("broker {voter} is the only voter until the others have their votes");
-            result.problems.push(Finding::new("no-majority", message));
+            result.add(Problem::new(ProblemKind::NoMajority, message));
         } else if image.brokers().len() > 1 {
             let message = format!(
                 "broker {voter} is the only voter: no leader can be elected and no topic changed until it is back"
             );
-            result.warnings.push(Finding::new("single-voter", message));
+            result.add(Problem::new(ProblemKind::SingleVoter, message));
         }
     }
 
@@ -228,12 +333,16 @@ impl Check<'_> {
                 in_sync => (in_sync < factor).then_some(Shortage::MissingReplicas),
             };
         };
-        partition.replica(stop)?;
+        let stopped = partition.replica(stop)?;
         // A replica that a move is still copying is not missing.
         let is_expected = |one: &BrokerId| !partition.is_added(*one) || partition.isr.contains(one);
         let others = partition.brokers().filter(|one| *one != stop).filter(is_expected).count();
-        let counted = partition.replicas.iter().filter(|it| self.replica_counts(partition, it));
-        match counted.count() {
+        let counted = || partition.replicas.iter().filter(|it| self.replica_counts(partition, it));
+        let at = TopicPartition::new(topic.id, partition.index);
+        let may_repair = partition.isr.contains(&stop) && is_healthy(self.image, stopped);
+        let is_last_intact = may_repair && counted().all(|it| self.awaits_repair(it.broker, at));
+        match counted().count() {
+            1.. if is_last_intact => Some(Shortage::LastIntactCopy),
             counted if counted >= minimum => None,
             _ if others == 0 => Some(Shortage::SingleReplica),
             counted if counted == others => Some(Shortage::NoSpareReplica),
@@ -242,23 +351,25 @@ impl Check<'_> {
         }
     }
 
+    /// Records that are lost on all replicas await no repair, so they keep no broker running.
+    fn awaits_repair(&self, broker: BrokerId, at: TopicPartition) -> bool {
+        let mut problems = self.contact.problems.get(&broker).into_iter().flatten();
+        problems.any(|own| own.is(ProblemKind::ReplicasDamaged) && own.may_affect(at))
+    }
+
     fn partitions(&self, result: &mut CheckResult) {
         let mut found: BTreeMap<Shortage, Partitions> = BTreeMap::new();
         for topic in self.image.topics() {
             for partition in &topic.partitions {
                 if let Some(shortage) = self.shortage(topic, partition) {
-                    found.entry(shortage).or_default().add(topic, partition);
+                    self.add(found.entry(shortage).or_default(), topic, partition.index);
                 }
             }
         }
         for (shortage, partitions) in found {
-            let (code, text) = shortage.describe(self.stop.is_some());
-            let is_lasting = matches!(
-                shortage,
-                Shortage::MissingReplicas | Shortage::SingleReplica | Shortage::NoSpareReplica
-            );
-            let findings = if is_lasting { &mut result.warnings } else { &mut result.problems };
-            findings.push(Finding::new(code, format!("{text}: {partitions}")));
+            let (kind, text) = shortage.describe(self.stop.is_some());
+            let problem = Problem::new(kind, format!("{text}: {partitions}"));
+            result.add(problem.with_topics(partitions.into_topics()));
         }
     }
 }
@@ -270,59 +381,38 @@ pub(crate) fn is_well(broker: &Broker) -> bool {
 }
 
 impl Shortage {
-    const fn describe(self, is_after_stop: bool) -> (&'static str, &'static str) {
+    const fn describe(self, is_after_stop: bool) -> (ProblemKind, &'static str) {
         match (self, is_after_stop) {
-            (Self::NoLeader, false) => ("no-leader", "without a leader"),
-            (Self::NoLeader, true) => ("no-leader", "no healthy replica could lead"),
-            (Self::BelowMinimum, false) => ("below-min-isr", "below min.insync.replicas"),
+            (Self::NoLeader, false) => (ProblemKind::NoLeader, "without a leader"),
+            (Self::NoLeader, true) => (ProblemKind::NoLeader, "no healthy replica could lead"),
+            (Self::BelowMinimum, false) => (ProblemKind::BelowMinIsr, "below min.insync.replicas"),
             (Self::BelowMinimum, true) => (
-                "below-min-isr",
+                ProblemKind::BelowMinIsr,
                 "fewer healthy replicas than min.insync.replicas would be in sync",
             ),
-            (Self::UnderReplicated, _) => ("under-replicated", "under-replicated"),
+            (Self::LastIntactCopy, _) => (
+                ProblemKind::LastIntactCopy,
+                "the other replicas are damaged, and this broker may have the only intact copy",
+            ),
+            (Self::UnderReplicated, _) => (ProblemKind::UnderReplicated, "under-replicated"),
             (Self::MissingReplicas, _) => (
-                "missing-replicas",
+                ProblemKind::MissingReplicas,
                 "fewer replicas than the replication factor, until enough brokers have joined and copied the partitions",
             ),
-            (Self::SingleReplica, _) => {
-                ("single-replica", "offline until the broker is back, for lack of another replica")
-            }
+            (Self::SingleReplica, _) => (
+                ProblemKind::SingleReplica,
+                "offline until the broker is back, for lack of another replica",
+            ),
             (Self::NoSpareReplica, _) => (
-                "no-spare-replica",
+                ProblemKind::NoSpareReplica,
                 "no writes with acks=all until the broker is back, because min.insync.replicas asks for all replicas",
             ),
         }
     }
 }
 
-/// A number of partitions, and the names of the first few.
-#[derive(Default)]
-struct Partitions {
-    count: usize,
-    names: Vec<String>,
-}
-
-impl Partitions {
-    fn add(&mut self, topic: &Topic, partition: &Partition) {
-        self.count += 1;
-        if self.names.len() < NAMED_MAX {
-            self.names.push(format!("{}:{}", topic.name, partition.index));
-        }
-    }
-}
-
-impl fmt::Display for Partitions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.names.join(", "))?;
-        match self.count - self.names.len() {
-            0 => Ok(()),
-            more => write!(f, " and {more} more"),
-        }
-    }
-}
-
 impl Finding {
-    pub fn new(code: &'static str, message: impl Into<String>) -> Self {
+    fn new(code: &'static str, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
 }
@@ -334,6 +424,11 @@ impl fmt::Display for Finding {
 }
 
 impl CheckResult {
+    pub fn add(&mut self, problem: Problem) {
+        let list = if problem.is_warning { &mut self.warnings } else { &mut self.problems };
+        list.push(problem);
+    }
+
     pub const fn passes(&self) -> bool {
         self.problems.is_empty()
     }

@@ -35,6 +35,7 @@ mod log;
 mod membership;
 mod metadata;
 mod metadata_error;
+mod own_problem;
 mod peers;
 mod raft;
 mod registering;
@@ -117,6 +118,7 @@ pub use metadata::tiering::{
 };
 pub use metadata::voters::{VoterId, Voters};
 pub use metadata_error::{MetadataError, RequestResult};
+pub use own_problem::OwnProblem;
 pub use peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,
     Heartbeat, HeartbeatReply, MeasuredLoss, Probe, Probed, probe_broker,

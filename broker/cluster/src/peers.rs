@@ -25,6 +25,7 @@ use crate::metadata::image::{Broker, Endpoint};
 use crate::metadata::request_id::RequestId;
 use crate::metadata::voters::VoterId;
 use crate::metadata_error::RequestResult;
+use crate::own_problem::OwnProblem;
 use crate::request::ControllerRequest;
 use crate::usage::Usage;
 
@@ -82,6 +83,8 @@ pub enum ClusterCall {
     MeasureLoss,
     /// Asks any broker for its wall clock. Sent only to brokers that support metadata version 6.
     ReadClock,
+    /// Asks any broker for the problems that only it knows of. Sent to brokers that support metadata version 6.
+    DescribeProblems,
 }
 
 fields! {
@@ -186,6 +189,8 @@ pub enum ClusterReply {
     },
     /// The packet loss to each broker for which it could be measured.
     Loss(Vec<MeasuredLoss>),
+    /// The problems that only this broker knows of.
+    Problems(Vec<OwnProblem>),
 }
 
 impl ClusterReply {

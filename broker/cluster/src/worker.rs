@@ -7,7 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use thalweg_base::{Clock, Readiness, Tasks};
+use thalweg_base::{Clock, ProblemKind, Readiness, Tasks};
 use thalweg_protocol::{BrokerId, TopicId};
 use tokio::sync::mpsc;
 
@@ -120,7 +120,7 @@ impl MetadataWorker {
         }
         if let Some(failure) = self.core.failure() {
             let reason = format!("no topic can be created or changed until a restart: {failure}");
-            self.readiness.not_ready("metadata", reason);
+            self.readiness.fail("metadata", ProblemKind::BrokerFailed, reason);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Reports why the groups of a shard cannot be loaded: to clients, in `/readyz` and in the log.
+//! Reports why the groups of a shard cannot be loaded: to clients, in `/readyz`, in the list of problems and in the log.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use thalweg_protocol::TopicPartition;
 use tokio::sync::watch;
 
 use super::error::CoordinatorError;
-use crate::base::Readiness;
+use crate::base::{ProblemKind, Readiness};
 
 /// The reason why a shard cannot be loaded, if there is one. Clones share their state.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ impl LoadFailure {
         tracing::error!(shard = %self.at.partition, reason = new, "groups cannot be loaded; retrying");
         // Other shards still work, so clients need not be sent to another broker.
         let problem = format!("cannot be loaded, and requests for them are refused: {new}");
-        self.readiness.limited(self.part(), problem);
+        self.readiness.report(self.part(), ProblemKind::ShardNotLoaded, problem);
         self.reason.send_replace(Some(new));
     }
 

@@ -30,6 +30,7 @@ use super::serving::{Ended, Serving};
 use super::shard_options::ShardOptions;
 use super::shares::ShardShares;
 use super::writer::WriteFailure;
+use crate::base::ProblemKind;
 use crate::partition::{Partition, PartitionError};
 use thalweg_groups::Answer;
 
@@ -180,7 +181,8 @@ impl Shard {
     /// Refuses all requests until an operator restarts the broker or another broker leads the shard.
     async fn give_up(&mut self) {
         let (part, shard) = (self.load_failure.part(), self.number());
-        self.options.readiness.not_ready(&part, CoordinatorError::GivenUp { shard }.to_string());
+        let reason = CoordinatorError::GivenUp { shard }.to_string();
+        self.options.readiness.fail(&part, ProblemKind::BrokerFailed, reason);
         tracing::error!(%shard, "a shard of __consumer_offsets is given up, because its worker has panicked too often, or violated invariants");
         let given_up = |this: &Self, job| this.refuse(job, CoordinatorError::GivenUp { shard });
         self.answer_during(std::future::pending::<()>(), given_up).await;

@@ -206,7 +206,7 @@ async fn answer_can_stop(
     headers: HeaderMap,
 ) -> Response {
     let result = match sources.started.get() {
-        Some(it) => it.services.checker.check(Some(it.identity.broker)).await,
+        Some(it) => it.services.checker.check(Some(it.identity.broker), &|_| true).await,
         None => can_stop::starting(),
     };
     can_stop::respond(&result, wanted.json(&headers))

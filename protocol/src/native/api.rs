@@ -112,6 +112,8 @@ apis! {
     ClusterSettings(ClusterSettingsRequest) = 26, "cluster_settings", 0..=0;
     /// Searches a partition by key, header, field or text.
     FindRecords(FindRecordsRequest) = 27, "find_records", 0..=1;
+    /// Checks the cluster, and describes each problem with its remedy.
+    ListProblems(ListProblemsRequest) = 28, "list_problems", 0..=0;
     /// The settings of the responding broker.
     BrokerSettings(BrokerSettingsRequest) = 29, "broker_settings", 0..=0;
     /// The coordinator of a group or a transactional id.

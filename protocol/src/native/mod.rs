@@ -49,6 +49,7 @@ mod init_producer;
 mod leader_epoch;
 mod list_groups;
 mod list_offsets;
+mod list_problems;
 mod list_transactions;
 mod metadata;
 mod move_replicas;
@@ -168,6 +169,7 @@ pub use list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
     ListedPartition, ListedTopic, OffsetQuery,
 };
+pub use list_problems::{ListProblemsRequest, ListProblemsResponse, ListedProblem};
 pub use list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
 pub use metadata::{
     BrokerEndpoint, KeyPartitioning, LeaderHint, MetadataRequest, MetadataResponse,

@@ -42,6 +42,19 @@ pub(crate) fn check_cluster() -> (CheckClusterRequest, CheckClusterResponse) {
     )
 }
 
+pub(crate) fn list_problems() -> (ListProblemsRequest, ListProblemsResponse) {
+    let problem = ListedProblem {
+        code: "records-lost".to_owned(),
+        is_warning: false,
+        broker: Some(BrokerId::new(3)),
+        message: "damaged: logs:0".to_owned(),
+        remedy: "check the disk".to_owned(),
+        topics: vec!["logs".to_owned()],
+    };
+    let response = ListProblemsResponse { problems: vec![problem], mirrors: 2 };
+    (ListProblemsRequest { stop: None }, response)
+}
+
 fn finding(code: &str, message: &str) -> Finding {
     Finding { code: code.into(), message: message.into() }
 }

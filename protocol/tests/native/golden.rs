@@ -102,6 +102,7 @@ fn replica_requests_match_vectors() {
     check_version("describe_cluster_1", 1, cluster_samples::describe_cluster_1());
     check_version("describe_cluster_2", 2, cluster_samples::describe_cluster_2());
     check(cluster_samples::check_cluster());
+    check(cluster_samples::list_problems());
     check_version("alter_topics_1", 1, cluster_samples::alter_topics_1());
     check_version("describe_topics_1", 1, cluster_samples::describe_topics_1());
     check(cluster_samples::describe_replicas());

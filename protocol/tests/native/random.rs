@@ -287,6 +287,9 @@ messages! {
     CheckClusterRequest { stop }
     CheckClusterResponse { problems, warnings }
     Finding { code, message }
+    ListProblemsRequest { stop }
+    ListProblemsResponse { problems, mirrors }
+    ListedProblem { code, is_warning, broker, message, remedy, topics }
     DescribeReplicasRequest { names, behind_only }
     DescribeReplicasResponse { topics }
     ReplicatedTopic { topic, name, partitions }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use thalweg_base::{Problem, ProblemKind};
 use thalweg_client::{DescribedBroker, DescribedDirectory};
 
 use crate::values;
@@ -57,47 +58,32 @@ impl BrokerState {
         }
     }
 
-    /// A sentence about the broker, if it runs and something is wrong with it.
-    pub fn warning(&self, broker: &DescribedBroker) -> Option<String> {
+    /// The entry in the list of problems, unless the broker is online.
+    pub fn problem(&self, broker: &DescribedBroker) -> Option<Problem> {
         let DescribedBroker { id, host, port, .. } = broker;
-        match self {
-            Self::Sick(cause) => Some(format!("broker {id} is sick: {cause}")),
-            Self::Silent => Some(format!("broker {id} does not answer at {host}:{port}")),
-            _ => None,
-        }
-    }
-
-    /// The problem of a broker and its remedy, if something is wrong with the broker.
-    pub fn advice(&self, broker: &DescribedBroker) -> Option<String> {
-        let id = broker.id;
-        let (problem, remedy) = match self {
-            Self::Down(_) => (
-                format!("broker {id} is down"),
-                format!(
-                    "start it again, and it catches up by itself; if it is lost for good, `thalweg cluster remove {id}` \
-                     gives its replicas to the other brokers"
-                ),
+        let new = |kind, state: &str| Problem::new(kind, format!("broker {id} {state}"));
+        let problem = match self {
+            Self::Online => return None,
+            Self::Down(_) => new(ProblemKind::BrokerDown, &format!("is {self}")),
+            Self::Fenced => new(ProblemKind::BrokerDown, "is fenced, and leads no partition").with_remedy(
+                "it may still be opening its logs; if this lasts, check its log and its network to the controller",
             ),
-            Self::Fenced => (
-                format!("broker {id} is fenced, and leads no partition"),
-                "it may still be opening its logs; if this lasts, check its log and its network to the controller"
-                    .to_owned(),
+            Self::Stopping => new(ProblemKind::BrokerStopping, "is stopping"),
+            Self::Silent => {
+                new(ProblemKind::BrokerSilent, &format!("does not answer at {host}:{port}"))
+            }
+            Self::Sick(cause) if full_directories(broker).next().is_some() => {
+                new(ProblemKind::BrokerSick, &format!("is sick: {cause}")).with_remedy(
+                    "free space, for example with a shorter retention or `thalweg topic delete-records`",
+                )
+            }
+            Self::Sick(cause) => new(ProblemKind::BrokerSick, &format!("is sick: {cause}")),
+            Self::Restoring => new(
+                ProblemKind::BrokerRestoring,
+                "came back with an older copy of a disk (a restored snapshot or a cloned machine)",
             ),
-            Self::Silent => (
-                self.warning(broker)?,
-                "check that it runs, and that this machine reaches its address".to_owned(),
-            ),
-            Self::Sick(_) if full_directories(broker).next().is_some() => (
-                self.warning(broker)?,
-                "free space, for example with a shorter retention or `thalweg topic delete-records`".to_owned(),
-            ),
-            Self::Sick(_) => (
-                self.warning(broker)?,
-                "check its disks and its network; it gets its duties back by itself".to_owned(),
-            ),
-            Self::Online | Self::Restoring | Self::Stopping => return None,
         };
-        Some(format!("{problem}\n  hint: {remedy}"))
+        Some(problem.of_broker(*id))
     }
 
     /// The reason why the broker is sick.
@@ -181,6 +167,14 @@ mod tests {
         let (is_fenced, fenced_ms) = (true, Some(370_000));
         let stopped = DescribedBroker { is_fenced, fenced_ms, ..broker(1, "stopping") };
         assert_eq!(BrokerState::of(&stopped, false).to_string(), "down for 6 min");
+    }
+
+    #[test]
+    fn broker_that_is_down_has_a_remedy() {
+        let dead = broker(3, "fenced");
+        let problem = BrokerState::of(&dead, false).problem(&dead).unwrap();
+        assert_eq!(problem.message, "broker 3 is down");
+        assert!(problem.remedy.contains("`thalweg cluster remove 3`"), "{problem:?}");
     }
 
     #[test]

@@ -16,6 +16,7 @@ pub mod failure;
 mod failure_kind;
 pub mod find;
 pub mod groups;
+pub mod health;
 pub mod migration;
 pub mod monitor;
 pub mod publish;

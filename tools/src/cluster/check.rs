@@ -5,11 +5,9 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::join_all;
 use serde::Serialize;
-use thalweg_client::{
-    Admin, AdminError, BrokerId, CallError, ClientBuilder, ClusterCheck, ClusterSurvey, Finding,
-};
-use thalweg_operations::cluster::{FullDisks, unreported_differences};
+use thalweg_client::{Admin, AdminError, BrokerId, CallError, ClientBuilder, ClusterSurvey};
 use thalweg_operations::failure::Failure;
+use thalweg_operations::health::{self, Health};
 use tokio::net::lookup_host;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -48,19 +46,13 @@ pub(crate) struct CheckArgs {
 struct Shown<'a> {
     ok: bool,
     stop: Option<i32>,
-    problems: Vec<ShownFinding<'a>>,
-    warnings: Vec<ShownFinding<'a>>,
-}
-
-#[derive(Serialize)]
-struct ShownFinding<'a> {
-    code: &'a str,
-    message: &'a str,
+    #[serde(flatten)]
+    health: &'a Health,
 }
 
 /// The result of one check.
 struct Round {
-    result: ClusterCheck,
+    result: Health,
     /// Whether the other brokers have lost their names. Only looked up with `--stop` and `--unreachable-max`.
     is_alone: bool,
 }
@@ -139,7 +131,7 @@ impl CheckArgs {
         }
         let shown = self.show(&round.result, console);
         // The exit code must say no even if nobody reads the output.
-        if round.result.problems.is_empty() { shown } else { Err(Failure::Logged(1)) }
+        if round.result.passes() { shown } else { Err(Failure::Logged(1)) }
     }
 
     fn admins(&self) -> Result<Admins, Failure> {
@@ -155,28 +147,23 @@ impl CheckArgs {
 
     async fn check(&self, admin: &Admin) -> Result<Round, Failure> {
         let survey = admin.survey().await?;
-        let mut result = match survey.check(self.stop.map(BrokerId::new)).await {
-            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {
-                return Err(Failure::failed(
-                    "no broker that answers runs a release that can check the cluster\n  \
-                     hint: stop a broker only while `thalweg cluster status` shows 0 under-replicated partitions",
-                ));
-            }
-            result => result?,
+        let result = match self.stop.map(BrokerId::new) {
+            None => Some(Box::pin(health::find(&survey)).await).filter(|it| !it.is_unsupported),
+            Some(stop) => match health::before_stop(&survey, stop).await {
+                Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => None,
+                result => Some(result?),
+            },
         };
+        let result = result.ok_or_else(|| {
+            Failure::failed(
+                "no broker that answers runs a release that can check the cluster\n  \
+                 hint: stop a broker only while `thalweg cluster status` shows 0 under-replicated partitions",
+            )
+        })?;
         if let [only] = result.problems.as_slice()
             && only.code == "unknown-broker"
         {
-            return Err(Failure::usage(format!(
-                "{}; `thalweg cluster status` lists the brokers",
-                only.message
-            )));
-        }
-        if self.stop.is_none() {
-            result.warnings.extend(unreported_differences(&survey).await);
-        }
-        if result.problems.iter().any(|it| it.code == "broker-sick") {
-            FullDisks::find(admin).await.explain(&mut result);
+            return Err(Failure::usage(format!("{}; {}", only.message, only.remedy)));
         }
         let is_alone = match (self.stop, self.unreachable_max) {
             (Some(stop), Some(_)) => is_alone(&survey, BrokerId::new(stop)).await,
@@ -185,27 +172,18 @@ impl CheckArgs {
         Ok(Round { result, is_alone })
     }
 
-    fn show(&self, result: &ClusterCheck, console: &mut Console) -> Result<(), Failure> {
-        let (ok, stop) = (result.problems.is_empty(), self.stop);
+    fn show(&self, health: &Health, console: &mut Console) -> Result<(), Failure> {
         if console.is_json() {
-            let (problems, warnings) = (shown(&result.problems), shown(&result.warnings));
-            return console.json(&Shown { ok, stop, problems, warnings });
+            return console.json(&Shown { ok: health.passes(), stop: self.stop, health });
         }
-        console.line(&match (stop, ok) {
-            (Some(broker), true) => format!("broker {broker} can be stopped"),
-            (Some(broker), false) => format!("broker {broker} cannot be stopped now"),
-            (None, true) => "the cluster is healthy".to_owned(),
-            (None, false) => "the cluster is not healthy".to_owned(),
+        console.line(&match self.stop {
+            Some(broker) if health.passes() => format!("broker {broker} can be stopped"),
+            Some(broker) => format!("broker {broker} cannot be stopped now"),
+            None => health.verdict(),
         })?;
-        for (kind, findings) in [("problem", &result.problems), ("warning", &result.warnings)] {
-            for finding in findings {
-                console.line(&format!("{kind}: {}", finding.message))?;
-            }
+        for text in health.texts() {
+            console.line(&text)?;
         }
         Ok(())
     }
-}
-
-fn shown(findings: &[Finding]) -> Vec<ShownFinding<'_>> {
-    findings.iter().map(|it| ShownFinding { code: &it.code, message: &it.message }).collect()
 }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use clap::Args;
 use thalweg_client::ClusterDescription;
+use thalweg_operations::broker_state::BrokerState;
 use thalweg_operations::cluster::{
-    CatchUp, ClusterStatus, Inspection, Trouble, Versions, balancer_summary, describe_drain,
-    inspect, obstacle_lines,
+    CatchUp, ClusterStatus, Inspection, Versions, balancer_summary, describe_drain,
+    describe_obstacle, inspect, leaderless_lines, stray_note,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
@@ -26,20 +27,26 @@ impl StatusArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let inspection = inspect(&self.connect.client()?.admin()).await?;
         if console.is_json() {
-            return console.json(&ClusterStatus::of(&inspection).await);
+            return console.json(&ClusterStatus::of(&inspection));
         }
-        table(&inspection, &inspection.trouble().await, console)?;
-        for line in inspection.differing_defaults().await {
+        let survey = &inspection.survey;
+        let (leaderless, strays) = tokio::join!(leaderless_lines(survey), stray_note(survey));
+        table(&inspection, &leaderless, console)?;
+        for line in inspection.health.texts().chain(strays).chain(notes(&inspection)) {
             console.line(&format!("\n{line}"))?;
         }
         Ok(())
     }
 }
 
-fn table(inspection: &Inspection, trouble: &Trouble, console: &mut Console) -> Result<(), Failure> {
+fn table(
+    inspection: &Inspection,
+    leaderless: &[String],
+    console: &mut Console,
+) -> Result<(), Failure> {
     let (cluster, moves) = (&inspection.survey.cluster, inspection.moves.as_ref());
-    if let Some(line) = trouble.headline(cluster) {
-        console.line(&line)?;
+    if let Some(line) = &inspection.health.headline {
+        console.line(line)?;
     }
     console.line(&format!(
         "cluster {}   controller {}\n{} and {}, internal ones included: {} without a leader, {} under-replicated",
@@ -50,8 +57,8 @@ fn table(inspection: &Inspection, trouble: &Trouble, console: &mut Console) -> R
         values::grouped(cluster.partitions_leaderless),
         values::grouped(cluster.partitions_under_replicated),
     ))?;
-    for line in trouble.leaderless() {
-        console.line(&line)?;
+    for line in leaderless {
+        console.line(line)?;
     }
     if let Some(versions) = Versions::of(cluster) {
         console.line(&versions.describe())?;
@@ -67,7 +74,7 @@ fn table(inspection: &Inspection, trouble: &Trouble, console: &mut Console) -> R
         brokers.row([
             it.id.to_string(),
             format!("{}:{}", it.host, it.port),
-            format!("{}{draining}", trouble.state(it)),
+            format!("{}{draining}", inspection.state(it)),
             it.rack.clone().unwrap_or_else(|| "-".to_owned()),
             it.version.clone(),
             values::grouped(it.leaders),
@@ -76,13 +83,15 @@ fn table(inspection: &Inspection, trouble: &Trouble, console: &mut Console) -> R
     }
     console.table(&brokers)?;
     directories(cluster, console)?;
-    replicas_behind(&inspection.behind, trouble, cluster, console)?;
-    let drains = moves.into_iter().flat_map(|it| &it.drains).map(describe_drain);
-    let obstacles = moves.into_iter().flat_map(obstacle_lines);
-    for line in trouble.warnings(cluster).into_iter().chain(drains).chain(obstacles) {
-        console.line(&format!("\n{line}"))?;
-    }
-    Ok(())
+    replicas_behind(inspection, console)
+}
+
+/// The drains, and the obstacles of the balancer that are not in the list of problems.
+fn notes(inspection: &Inspection) -> impl Iterator<Item = String> {
+    let drains = inspection.moves.iter().flat_map(|moves| &moves.drains).map(describe_drain);
+    let balancer = inspection.moves.iter().flat_map(|moves| &moves.balancer);
+    let harmless = balancer.flat_map(|it| &it.obstacles).filter(|obstacle| !obstacle.is_urgent);
+    drains.chain(harmless.map(|obstacle| format!("note: {}", describe_obstacle(obstacle))))
 }
 
 fn directories(cluster: &ClusterDescription, console: &mut Console) -> Result<(), Failure> {
@@ -110,19 +119,17 @@ fn directories(cluster: &ClusterDescription, console: &mut Console) -> Result<()
     Ok(console.table(&directories)?)
 }
 
-fn replicas_behind(
-    behind: &[CatchUp],
-    trouble: &Trouble,
-    cluster: &ClusterDescription,
-    console: &mut Console,
-) -> Result<(), Failure> {
+fn replicas_behind(inspection: &Inspection, console: &mut Console) -> Result<(), Failure> {
+    let behind = &inspection.behind;
     if behind.is_empty() {
         return Ok(());
     }
+    let brokers = &inspection.survey.cluster.brokers;
+    let state = |id| brokers.iter().find(|it| it.id.get() == id).map(|it| inspection.state(it));
     let mut table = Table::new(&["#broker", "#replicas behind", "#records", "#needs"]);
     for it in behind {
         let needs = it.remaining_ms.map_or_else(
-            || trouble.why_no_progress(cluster, it).to_owned(),
+            || why_no_progress(state(it.broker).as_ref(), it).to_owned(),
             |ms| values::age(Duration::from_millis(ms)),
         );
         let (replicas, records) = (values::grouped(it.replicas), values::grouped(it.lag_records));
@@ -130,4 +137,41 @@ fn replicas_behind(
     }
     console.line("")?;
     Ok(console.table(&table)?)
+}
+
+/// The reason why the replicas of a broker in this state do not catch up.
+const fn why_no_progress(state: Option<&BrokerState>, behind: &CatchUp) -> &'static str {
+    match state {
+        Some(BrokerState::Down(_)) => "broker is down",
+        Some(BrokerState::Fenced) => "broker is fenced",
+        Some(BrokerState::Sick(_)) => "broker is sick",
+        Some(BrokerState::Silent) => "broker does not answer",
+        _ if behind.offline_replicas > 0 => "replicas are offline",
+        _ if behind.lag_records == 0 => "joining the ISR",
+        _ => "no progress",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reason_for_no_progress() {
+        let why = |state, offline_replicas, lag_records| {
+            let behind = CatchUp {
+                broker: 1,
+                replicas: 1,
+                offline_replicas,
+                lag_records,
+                remaining_ms: None,
+            };
+            why_no_progress(Some(&state), &behind)
+        };
+        assert_eq!(why(BrokerState::Fenced, 0, 0), "broker is fenced");
+        assert_eq!(why(BrokerState::Silent, 0, 5), "broker does not answer");
+        assert_eq!(why(BrokerState::Online, 1, 0), "replicas are offline");
+        assert_eq!(why(BrokerState::Online, 0, 0), "joining the ISR");
+        assert_eq!(why(BrokerState::Online, 0, 5), "no progress");
+    }
 }

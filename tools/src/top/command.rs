@@ -48,8 +48,8 @@ impl TopArgs {
             // A round sends up to four requests in sequence: groups and their offsets, twice.
             let connect = Connect { timeout: self.connect.timeout / 4, ..self.connect };
             let admin = connect.client()?.admin();
-            let samples = runtime()?.block_on(poll::twice(&admin, self.interval))?;
-            return once::print(samples, console);
+            let (samples, health) = runtime()?.block_on(poll::twice(&admin, self.interval))?;
+            return once::print(samples, &health, console);
         }
         // Log lines would disturb the screen, which shows the same problems anyway.
         let deadline = self.connect.timeout.min(SILENCE);

@@ -1,15 +1,29 @@
 //! Prints one snapshot as plain text, for scripts and if there is no terminal.
 
+use serde::Serialize;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::monitor::{RoundResult, Sample};
+use thalweg_operations::health::Health;
+use thalweg_operations::monitor::{Figures, RoundResult, Sample};
 
 use super::model::{Key, Model};
 use super::pages::Page;
 use crate::console::Console;
 use crate::table::Table;
 
-/// Prints the figures that result from two samples.
-pub(super) fn print(samples: [Sample; 2], console: &mut Console) -> Result<(), Failure> {
+#[derive(Serialize)]
+struct Shown<'a> {
+    #[serde(flatten)]
+    figures: &'a Figures,
+    #[serde(flatten)]
+    health: &'a Health,
+}
+
+/// Prints the problems, and the figures that result from two samples.
+pub(super) fn print(
+    samples: [Sample; 2],
+    health: &Health,
+    console: &mut Console,
+) -> Result<(), Failure> {
     let mut model = Model::new();
     for sample in samples {
         model.apply(RoundResult::Sample(Box::new(sample)));
@@ -18,10 +32,10 @@ pub(super) fn print(samples: [Sample; 2], console: &mut Console) -> Result<(), F
         console.note(said);
     }
     if console.is_json() {
-        return console.json(&*model.monitor.figures);
+        return console.json(&Shown { figures: &model.monitor.figures, health });
     }
-    for warning in model.monitor.figures.brokers.iter().filter_map(|it| it.warning.as_ref()) {
-        console.line(warning)?;
+    for text in health.texts() {
+        console.line(&text)?;
     }
     for page in ['4', '1', '2', '3'] {
         model.press(Key::Char(page));

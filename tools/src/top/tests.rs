@@ -8,6 +8,7 @@ use thalweg_client::{
     BrokerId, DescribedBroker, DescribedGroup, DescribedPartition, DescribedTopic, ErrorCode,
     GroupEpoch, GroupKind, GroupState, LeaderEpoch, MissingShard, Offset, PartitionIndex, TopicId,
 };
+use thalweg_operations::broker_state::BrokerState;
 use thalweg_operations::monitor::{Queues, RoundResult, Sample, unknown};
 use thalweg_operations::transactions::Holds;
 use thalweg_protocol::native::{ApiError, BalancerState, DescribeMovesResponse, DescribedMove};
@@ -62,10 +63,14 @@ fn sample(at: u64, topics: Vec<DescribedTopic>) -> Sample {
 fn dead_broker_is_shown_as_down() {
     let mut sample = sample(1, Vec::new());
     let dead = DescribedBroker { fenced_ms: Some(360_000), ..samples::broker(2, "fenced") };
+    let problem = BrokerState::of(&dead, false).problem(&dead);
     sample.silent.push(dead.id);
     sample.cluster.brokers = vec![samples::broker(1, "online"), dead];
     let mut model = Model::new();
+    model.apply(RoundResult::Health(Box::default()));
     model.apply(RoundResult::Sample(Box::new(sample)));
+    assert_eq!(screen(&model, 1, 80, 12)[1], "checking the cluster", "the list is outdated");
+    model.apply(RoundResult::Health(Box::new(problem.into_iter().collect())));
     model.press(Key::Char('4'));
     let shown = screen(&model, 1, 80, 12).join("\n");
     assert!(shown.contains("broker 2 is down for 6 min"), "{shown}");
@@ -255,7 +260,6 @@ fn not_described(group: &str, code: ErrorCode, why: &str) -> DescribedGroup {
 fn said(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<String> {
     let mut model = model(&[("busy", 0, 20)]);
     let mut sample = sample(4, Vec::new());
-    sample.cluster.partitions_leaderless = 2;
     sample.groups_unknown = unknown::by_cause(shards, groups);
     model.apply(RoundResult::Sample(Box::new(sample)));
     let lines = screen(&model, 4, 80, 24);
@@ -276,7 +280,6 @@ fn unknown_groups_are_counted_by_cause() {
         not_described("c", ErrorCode::TimedOut, "no answer within 900 ms"),
     ];
     let expected = [
-        "partitions: 2 without a leader, 0 under-replicated",
         "groups of 12 shards unknown: shard 10 of __consumer_offsets is loading; ask aga…",
         "groups of 2 shards unknown: shard 0 of __consumer_offsets could not be written …",
         "2 groups unknown: no answer within 500 ms",
@@ -285,7 +288,7 @@ fn unknown_groups_are_counted_by_cause() {
     let alone = said(&missing[1..2], &groups[1..2]);
     let expected =
         "groups of 1 shard unknown: shard 1 of __consumer_offsets could not be written a…";
-    assert_eq!(alone[1..], [expected]);
+    assert_eq!(alone, [expected]);
 }
 
 #[test]
@@ -294,6 +297,6 @@ fn however_many_causes_there_are_the_figures_have_room() {
     let missing: Vec<_> =
         (0..).zip(why).flat_map(|(it, why)| shards(it..it + 1, ErrorCode::Internal, why)).collect();
     let said = said(&missing, &[]);
-    assert_eq!(said.len(), 5, "{said:?}");
-    assert_eq!(said[4], "groups unknown for 3 other causes as well");
+    assert_eq!(said.len(), 4, "{said:?}");
+    assert_eq!(said[3], "groups unknown for 3 other causes as well");
 }

@@ -7,6 +7,7 @@ use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Line;
 use ratatui::widgets::{Cell, Paragraph, Row, Table, TableState};
+use thalweg_operations::health::Health;
 use thalweg_operations::monitor::Rate;
 use thalweg_operations::values;
 
@@ -22,8 +23,8 @@ const NAME_WIDTH_MIN: u16 = 10;
 /// Longer addresses and states are shortened after all.
 const WHOLE_WIDTH_MAX: u16 = 24;
 
-/// Lines about brokers above the figures. The page of the brokers shows all states.
-const BROKER_WARNINGS_MAX: usize = 3;
+/// The number of problems above the figures. A further line counts the others.
+const PROBLEMS_MAX: usize = 4;
 
 const HELP: &str =
     "q quit  1-5 page  ↑↓ Enter open  Esc back  s sort  r turn  / filter  i internal";
@@ -84,8 +85,6 @@ fn counted(count: usize, one: &str) -> String {
 
 /// The problems that affect the figures, one per line. They are shown above them.
 fn condition(model: &Model, now: Duration, width: u16) -> Vec<Line<'static>> {
-    let it = &model.monitor.figures;
-    let (leaderless, under) = (it.partitions_leaderless, it.partitions_under_replicated);
     let mut wrong = Vec::new();
     match (&model.monitor.silence, model.monitor.sampled_at) {
         (Some(reason), Some(at)) => {
@@ -95,22 +94,35 @@ fn condition(model: &Model, now: Duration, width: u16) -> Vec<Line<'static>> {
         (Some(reason), None) => wrong.push(format!("NO ANSWER yet: {reason}")),
         (None, None) => return vec![Line::from("connecting")],
         (None, Some(_)) => {
-            let warnings = it.brokers.iter().filter_map(|broker| broker.warning.clone());
-            wrong.extend(warnings.take(BROKER_WARNINGS_MAX));
-            if leaderless + under > 0 {
-                wrong.push(format!(
-                    "partitions: {leaderless} without a leader, {under} under-replicated"
-                ));
-            }
+            wrong.extend(model.monitor.health.iter().flat_map(|health| problems(health)));
             wrong.extend_from_slice(&model.monitor.groups_unknown);
         }
     }
     if wrong.is_empty() {
+        if model.monitor.health.is_none() {
+            return vec![Line::from("checking the cluster")];
+        }
         let green = Style::new().fg(Color::Green);
         return vec![Line::styled("all partitions are led and in sync", green)];
     }
     let red = Style::new().fg(Color::Red);
     wrong.iter().map(|text| Line::styled(cut(text, usize::from(width)), red)).collect()
+}
+
+/// The entries about single brokers come first, because they often cause the others.
+fn problems(health: &Health) -> Vec<String> {
+    let mut problems: Vec<_> = health.problems.iter().collect();
+    problems.sort_by_key(|problem| problem.broker.is_none());
+    problems.extend(&health.warnings);
+    let shown = problems.iter().take(PROBLEMS_MAX);
+    let mut lines: Vec<_> = shown.map(|problem| problem.message.clone()).collect();
+    if problems.len() > PROBLEMS_MAX {
+        let more = problems.len() - PROBLEMS_MAX;
+        lines.push(format!(
+            "and {more} more: `thalweg cluster check` lists all, with their remedies"
+        ));
+    }
+    lines
 }
 
 fn route_line(model: &Model) -> Line<'static> {

@@ -1,5 +1,7 @@
 //! `cluster check`, `/can-stop`, `cluster status` and `top` while a broker is dead, paused, unreachable or has a hanging disk.
 
+use std::fs::OpenOptions;
+use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -7,7 +9,7 @@ use thalweg_harness::proxy::Peer;
 use thalweg_harness::{Ran, run, thalweg, until, until_async};
 use tokio::time::Instant;
 
-use crate::brokers::{BROKERS, Cluster, id, in_sync, place, voters};
+use crate::brokers::{BROKERS, Cluster, folder_of, id, in_sync, place, voters};
 
 /// Below the timeouts of connections and requests, which a command that waits for a broker would run into.
 const PROMPT: Duration = Duration::from_secs(4);
@@ -166,4 +168,31 @@ async fn status_names_a_clock_that_differs() {
     assert!(!status.contains("clock"), "{status}");
     cluster.shim(0).shift_clock(-630);
     promptly(&cluster, 0, &["cluster", "status"], "the clock of broker 1 is 10 min behind").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
+async fn records_lost_on_all_brokers_block_no_restart() {
+    let mut cluster = Cluster::start(&[]);
+    cluster.run(&["topic", "create", "events", "-p", "1"]).good();
+    in_sync(&cluster.client().admin(), "events").await;
+    for _ in 0..3 {
+        cluster.broker(0).run_with(&["produce", "events"], b"a record\n").good();
+    }
+    cluster.stop();
+    for place in 0..BROKERS {
+        let log = folder_of(cluster.data(place), "events").join("00000000000000000000.log");
+        OpenOptions::new().write(true).open(log).unwrap().write_all_at(b"rot", 64).unwrap();
+    }
+    cluster.start_together(&[0, 1, 2]);
+    until("one check names the loss on each broker", || {
+        let checked = cluster.run(&["cluster", "check", "--output", "json"]).json();
+        let lost = checked["problems"].as_array().unwrap().iter();
+        let lost = lost.filter(|problem| problem["code"] == "records-lost");
+        lost.map(|problem| &problem["broker"]).eq([1, 2, 3].map(Value::from).iter())
+    })
+    .await;
+    for broker in ["1", "2", "3"] {
+        cluster.run(&["cluster", "check", "--stop", broker, "--wait", "--timeout", "1m"]).good();
+    }
 }

@@ -3,6 +3,7 @@
 //! Results of PromQL queries must match the counts of the load. `promtool` checks the format of the metrics and tests every
 //! alert. Queries of the dashboard and of the alerts may only use existing metrics and labels. The table in `docs/metrics.md`
 //! and that of the alerts in `docs/operating/alerts.md` must be complete; `BLESS=1` rewrites the table of metrics.
+//! The kinds in the list of problems must match the alerts.
 //!
 //! `scripts/debian-package.sh` provides Prometheus.
 #![allow(
@@ -18,6 +19,7 @@
 mod documents;
 mod group;
 mod load;
+mod problems;
 mod promql;
 mod queries;
 mod rules;

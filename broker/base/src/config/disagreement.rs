@@ -19,9 +19,6 @@ pub struct Disagreement {
 }
 
 impl Disagreement {
-    /// The code of its finding in `thalweg cluster check`.
-    pub const CODE: &'static str = "defaults-differ";
-
     pub fn find(cluster: &Defaults, brokers: &BTreeMap<BrokerId, Defaults>) -> Vec<Self> {
         let (decided, all) = (cluster.entries(), brokers.values().collect::<Vec<_>>());
         let disagreement = |name: String| {

@@ -373,6 +373,8 @@ metrics! {
         "Versions of schemas, including the soft-deleted, once the leader of _schemas has loaded them; 0 on other brokers.";
     REGISTRY_MEMORY_BYTES = Gauge, "thalweg_registry_memory_bytes", Bytes, [],
         "The estimated memory of the schema registry, which takes nothing new at its limit.";
+    REGISTRY_LOAD_FAILED = Gauge, "thalweg_registry_load_failed", Count, [],
+        "1 while this broker leads _schemas and cannot read it; `thalweg cluster check` says why.";
     REGISTRY_CHANGES = Counter, "thalweg_registry_changes_total", Count, [],
         "Confirmed registrations, deletions, and changes of levels and modes.";
     REGISTRY_SKIPPED_RECORDS = Counter, "thalweg_registry_skipped_records_total", Count, [],

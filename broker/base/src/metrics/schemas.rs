@@ -9,6 +9,7 @@ use super::registry::Registry;
 pub struct SchemaMetrics {
     pub versions: Gauge,
     pub memory_bytes: Gauge,
+    pub load_failed: Gauge,
     pub changes: Counter,
     pub skipped_records: Counter,
 }
@@ -18,6 +19,7 @@ impl SchemaMetrics {
         Self {
             versions: registry.gauge(names::REGISTRY_VERSIONS, &[]),
             memory_bytes: registry.gauge(names::REGISTRY_MEMORY_BYTES, &[]),
+            load_failed: registry.gauge(names::REGISTRY_LOAD_FAILED, &[]),
             changes: registry.counter(names::REGISTRY_CHANGES, &[]),
             skipped_records: registry.counter(names::REGISTRY_SKIPPED_RECORDS, &[]),
         }

@@ -79,15 +79,30 @@ impl Cluster {
     }
 
     fn problems(&self, stop: Option<u8>) -> Vec<&'static str> {
-        let result = check(&self.image, &self.contact, stop.map(id));
-        result.problems.iter().map(|it| it.code).collect()
+        codes(&self.check(stop).problems)
+    }
+
+    fn check(&self, stop: Option<u8>) -> CheckResult {
+        check(&self.image, &self.contact, stop.map(id), &|_| true)
+    }
+
+    /// Lets a broker report a problem of the partition.
+    fn report(&mut self, broker: u8, kind: ProblemKind) {
+        let at = TopicPartition::new(TopicId::from_bytes([1; 16]), PartitionIndex::new(0));
+        let problem = OwnProblem::new(kind, "bad".to_owned(), "see /data/t-0");
+        let problems = self.contact.problems.entry(id(broker)).or_default();
+        problems.push(problem.with_partitions(vec![at]));
     }
 
     fn warnings(&self, stop: u8) -> Vec<&'static str> {
-        let result = check(&self.image, &self.contact, Some(id(stop)));
+        let result = self.check(Some(stop));
         assert_eq!(result.problems, []);
-        result.warnings.iter().map(|it| it.code).collect()
+        codes(&result.warnings)
     }
+}
+
+fn codes(problems: &[Problem]) -> Vec<&'static str> {
+    problems.iter().map(|it| ProblemKind::from_code(&it.code).unwrap().code()).collect()
 }
 
 fn registered(broker: u8) -> BrokerRegistered {
@@ -124,9 +139,9 @@ fn missing_replicas_are_a_warning_until_they_are_copied() {
     let warnings = |mut cluster: Cluster| {
         let topic = Arc::make_mut(&mut cluster.image.topics).values_mut().next().unwrap();
         Arc::make_mut(topic).factor = Some(Factor::new(3, false));
-        let result = check(&cluster.image, &cluster.contact, None);
+        let result = cluster.check(None);
         assert_eq!(result.problems, []);
-        result.warnings.iter().map(|it| it.code).collect::<Vec<_>>()
+        codes(&result.warnings)
     };
     assert_eq!(warnings(Cluster::new(1, &[1], 1)), ["missing-replicas"]);
     let mut copying = Cluster::of_three();
@@ -226,4 +241,63 @@ fn first_voter_waits_for_the_others() {
     assert_eq!(cluster.problems(Some(1)), ["no-majority"]);
     cluster.image.chosen_voters = ids(&[1]);
     assert_eq!(cluster.warnings(1), ["single-voter"]);
+}
+
+#[test]
+fn every_report_of_a_broker_is_listed_but_blocks_no_stop() {
+    for &kind in ProblemKind::ALL {
+        let mut cluster = Cluster::of_three();
+        cluster.report(3, kind);
+        let result = cluster.check(None);
+        assert_eq!(result.passes(), kind.is_warning(), "{kind:?}");
+        let listed = [result.problems, result.warnings].concat();
+        assert_eq!(codes(&listed), [kind.code()]);
+        assert_eq!(listed[0].message, "bad: t:0; see /data/t-0");
+        assert_eq!(listed[0].topics, ["t"]);
+        assert!(!listed[0].remedy.contains("BROKER"), "{listed:?}");
+        for broker in 1..=3 {
+            assert_eq!(cluster.warnings(broker), NOTHING, "{kind:?}");
+        }
+    }
+}
+
+#[test]
+fn only_intact_copy_of_damaged_records_is_not_stopped() {
+    let mut cluster = Cluster::of_three();
+    cluster.report(2, ProblemKind::ReplicasDamaged);
+    cluster.report(3, ProblemKind::ReplicasDamaged);
+    assert_eq!(cluster.problems(Some(1)), ["last-intact-copy"]);
+    assert_eq!(cluster.problems(Some(2)), NOTHING);
+    cluster.broker(1).offline = vec![directory(1)];
+    assert_eq!(cluster.problems(Some(1)), NOTHING, "only a restart brings its disk back");
+}
+
+#[test]
+fn records_that_are_lost_everywhere_block_no_stop() {
+    let mut cluster = Cluster::of_three();
+    for broker in 1..=3 {
+        cluster.report(broker, ProblemKind::RecordsLost);
+    }
+    assert_eq!(cluster.problems(None), ["records-lost"; 3]);
+    assert_eq!(cluster.problems(Some(1)), NOTHING);
+}
+
+#[test]
+fn forbidden_topics_are_counted_but_not_named() {
+    let mut cluster = Cluster::of_three();
+    cluster.partition().isr = ids(&[1, 2]);
+    cluster.report(3, ProblemKind::ReplicasOffline);
+    let problems = check(&cluster.image, &cluster.contact, None, &|_| false).problems;
+    let messages: Vec<_> = problems.iter().map(|it| it.message.as_str()).collect();
+    let hidden = "1 partition that you may not see";
+    assert_eq!(messages, [format!("under-replicated: {hidden}"), format!("bad: {hidden}")]);
+    assert!(problems.iter().all(|it| it.topics.is_empty()), "{problems:?}");
+}
+
+#[test]
+fn single_replica_is_a_warning_if_another_broker_exists() {
+    assert_eq!(Cluster::new(1, &[1], 1).check(None).warnings, []);
+    let warnings = Cluster::new(3, &[1], 1).check(None).warnings;
+    assert_eq!(codes(&warnings), ["single-replica"]);
+    assert!(warnings[0].remedy.contains("`thalweg topic alter t --replication-factor 3`"));
 }

@@ -4,20 +4,25 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join3};
 use thalweg_protocol::BrokerId;
 use tokio::sync::Semaphore;
 
 use super::heartbeats::Heartbeats;
 use super::service::ControllerService;
-use crate::check::{CheckResult, Contact, check, is_well};
+use crate::check::{CheckResult, Contact, Shows, check, is_well};
 use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::image::{Broker, Image};
+use crate::metadata::record::WITNESSES_SINCE;
 use crate::metadata::voters::VoterId;
+use crate::own_problem::OwnProblem;
 use crate::peers::{ClusterCall, ClusterReply, Probed};
 
 /// The time for another broker to answer, and for the controller to confirm the metadata.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+/// The time for a sick broker to name its problems. The check fails with or without them.
+const SICK_ANSWER_MAX: Duration = Duration::from_millis(500);
 
 /// Checks that run at the same time. Each opens a connection to every broker. Further checks wait.
 const CHECKS_MAX: usize = 4;
@@ -35,6 +40,7 @@ struct Answer {
     incarnation: u64,
     /// The voter whose log it has, if it was asked for that.
     voter: Option<VoterId>,
+    problems: Vec<OwnProblem>,
 }
 
 impl ClusterChecker {
@@ -42,36 +48,48 @@ impl ClusterChecker {
         Self { service, heartbeats, running: Semaphore::const_new(CHECKS_MAX) }
     }
 
+    /// Sets the source of the problems that only this broker knows of. Until then, it does not answer the checks of others.
+    pub fn answer_with(&self, find: impl Fn() -> Option<Vec<OwnProblem>> + Send + Sync + 'static) {
+        let is_first = self.service.find_problems.set(Box::new(find)).is_ok();
+        assert!(is_first, "a broker has one source of its problems");
+    }
+
     /// Checks that `stop` may be stopped, or without a broker, that nothing is wrong at all. Asks each broker that the check
     /// relies on, because the metadata shows a failure only seconds later.
-    pub async fn check(&self, stop: Option<BrokerId>) -> CheckResult {
+    pub async fn check(&self, stop: Option<BrokerId>, shows: Shows<'_>) -> CheckResult {
         let _running = self.running.acquire().await;
         let is_relied_on = |broker: &&Arc<Broker>| Some(broker.id) != stop && is_well(broker);
         let before = self.service.image();
         let asked: Vec<_> =
             before.brokers().filter(is_relied_on).map(|it| self.ask(&before, it)).collect();
         let confirmed = || tokio::time::timeout(ANSWER_MAX, self.heartbeats.current());
-        let (answers, first) = join(join_all(asked), confirmed()).await;
+        let is_sick = |it: &&Arc<Broker>| !it.fenced && !it.stopping && !is_well(it);
+        let sick = before.brokers().filter(|it| stop.is_none() && is_sick(it));
+        let sick: Vec<_> = sick.map(|it| self.ask_sick(it)).collect();
+        let (answers, of_sick, first) = join3(join_all(asked), join_all(sick), confirmed()).await;
         // The confirmation may have expired while a broker did not answer.
         let is_current = first.is_ok() && confirmed().await.is_ok();
         let image = self.service.image();
         let mut contact = Contact { is_current, ..Contact::default() };
+        contact.problems.extend(of_sick.into_iter().flatten());
         for broker in image.brokers().filter(is_relied_on) {
-            match answers.iter().flatten().find(|it| it.incarnation == broker.incarnation) {
-                None => contact.silent.push(broker.id),
-                Some(answer) if !has_its_votes(&image, broker, answer) => {
-                    contact.without_vote.push(broker.id);
-                }
-                Some(_) => {}
+            let answer = answers.iter().flatten().find(|it| it.incarnation == broker.incarnation);
+            let Some(answer) = answer else {
+                contact.silent.push(broker.id);
+                continue;
+            };
+            if !has_its_votes(&image, broker, answer) {
+                contact.without_vote.push(broker.id);
             }
+            contact.problems.insert(broker.id, answer.problems.clone());
         }
-        check(&image, &contact, stop)
+        check(&image, &contact, stop, shows)
     }
 
     /// Like [`Self::check`], but only by the metadata, without waiting for anything.
     pub fn check_at_once(&self, stop: BrokerId) -> CheckResult {
         let contact = Contact { is_current: self.heartbeats.is_current(), ..Contact::default() };
-        check(&self.service.image(), &contact, Some(stop))
+        check(&self.service.image(), &contact, Some(stop), &|_| true)
     }
 
     /// The current metadata, and the last entry that each broker has applied since, unless it is fenced or does not answer.
@@ -99,8 +117,10 @@ impl ClusterChecker {
     /// `None` if this start of the broker does not answer.
     async fn ask(&self, image: &Image, broker: &Broker) -> Option<Answer> {
         let incarnation = broker.incarnation;
+        let problems = self.ask_problems(broker, ANSWER_MAX);
         if broker.id == self.service.broker() {
-            return Some(Answer { incarnation, voter: self.service.quorum().voter() });
+            let voter = self.service.quorum().voter();
+            return Some(Answer { incarnation, voter, problems: problems.await? });
         }
         let voter = async {
             image.voters().of(broker.id)?;
@@ -108,8 +128,26 @@ impl ClusterChecker {
             let prepared = self.service.prepare_voter(broker.id);
             tokio::time::timeout(ANSWER_MAX, prepared).await.ok()?.ok()
         };
-        let (probed, voter) = join(self.service.probe(broker), voter).await;
-        probed.contains(&Probed::Incarnation(incarnation)).then_some(Answer { incarnation, voter })
+        let (probed, voter, problems) = join3(self.service.probe(broker), voter, problems).await;
+        let answer = Answer { incarnation, voter, problems: problems? };
+        probed.contains(&Probed::Incarnation(incarnation)).then_some(answer)
+    }
+
+    async fn ask_sick(&self, broker: &Broker) -> Option<(BrokerId, Vec<OwnProblem>)> {
+        Some((broker.id, self.ask_problems(broker, SICK_ANSWER_MAX).await?))
+    }
+
+    /// `None` if the broker does not answer. A broker whose release lacks the call is not asked.
+    async fn ask_problems(&self, broker: &Broker, timeout: Duration) -> Option<Vec<OwnProblem>> {
+        let reply = if broker.id == self.service.broker() {
+            self.service.describe_problems()
+        } else if broker.metadata_version_max >= WITNESSES_SINCE {
+            let call = ClusterCall::DescribeProblems;
+            self.service.calls().call_broker(broker.id, call, timeout).await.ok()?
+        } else {
+            return Some(Vec::new());
+        };
+        if let ClusterReply::Problems(problems) = reply { Some(problems) } else { None }
     }
 }
 

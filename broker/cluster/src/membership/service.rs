@@ -27,6 +27,7 @@ use crate::metadata::image::{Broker, Image};
 use crate::metadata::request_id::RequestId;
 use crate::metadata::voters::VoterId;
 use crate::metadata_error::{MetadataError, RequestResult};
+use crate::own_problem::OwnProblem;
 use crate::peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Probe,
     Probed, measure_loss, probe_broker,
@@ -62,6 +63,9 @@ pub struct ControllerServiceOptions {
     pub quorum: Quorum,
 }
 
+/// Returns the problems that only this broker knows of; `None` once the broker has stopped.
+pub(super) type FindProblems = Box<dyn Fn() -> Option<Vec<OwnProblem>> + Send + Sync>;
+
 /// Answers the calls of other brokers. Unless this broker is the controller, it replies with the controller's address to
 /// calls that only the controller can answer.
 pub struct ControllerService {
@@ -74,6 +78,8 @@ pub struct ControllerService {
     registering: tokio::sync::Mutex<()>,
     /// The state of this broker according to the controller.
     status: OnceLock<watch::Receiver<BrokerStatus>>,
+    /// Set when the broker serves clients.
+    pub(super) find_problems: OnceLock<FindProblems>,
 }
 
 impl ControllerService {
@@ -82,7 +88,7 @@ impl ControllerService {
         let now = options.clock.now();
         let liveness = Mutex::new(Liveness::new(options.broker, options.liveness, now));
         let (balancer, registering, status) = Default::default();
-        Self { options, liveness, balancer, registering, status }
+        Self { options, liveness, balancer, registering, status, find_problems: OnceLock::new() }
     }
 
     /// Sets the source for whether the controller answers this broker's heartbeats. Only the first call has an effect.
@@ -99,6 +105,18 @@ impl ControllerService {
             last: image.index(),
             recovery: image.recovery(),
         }
+    }
+
+    pub(super) fn describe_problems(&self) -> ClusterReply {
+        self.find_problems.get().and_then(|find| find()).map_or_else(
+            || {
+                ClusterReply::failed(
+                    ErrorCode::Internal,
+                    "this broker serves no clients".to_owned(),
+                )
+            },
+            ClusterReply::Problems,
+        )
     }
 
     pub fn is_controller(&self) -> bool {
@@ -261,6 +279,7 @@ impl ControllerService {
             }
             ClusterCall::MeasureLoss => self.measure_loss().await,
             ClusterCall::ReadClock => ClusterReply::Time(self.options.clock.wall()),
+            ClusterCall::DescribeProblems => self.describe_problems(),
             call if self.is_controller() => self.control(call, timeout).await,
             _ => self.replies().referral(),
         }

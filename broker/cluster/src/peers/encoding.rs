@@ -27,6 +27,7 @@ encode_enum! {
         10 => DescribeBalance,
         11 => MeasureLoss,
         12 => ReadClock,
+        20 => DescribeProblems,
         30 => Announce { broker, endpoints },
     }
 }
@@ -49,6 +50,7 @@ encode_enum! {
         13 => Time(time),
         14 => Balance { last, report },
         15 => Loss(found),
+        20 => Problems(found),
         30 => Addresses(brokers),
     }
 }
@@ -71,6 +73,7 @@ impl ClusterCall {
             Self::DescribeBalance => "describe the balancer",
             Self::MeasureLoss => "measure the packet loss",
             Self::ReadClock => "read the clock",
+            Self::DescribeProblems => "describe the problems",
         }
     }
 

@@ -70,9 +70,30 @@ impl Partition {
         self.damage().iter().any(|range| self.may_repair_at(range.from))
     }
 
+    /// Whether any unreadable records of this log are known to be on no other replica.
+    pub fn has_lost_records(&self) -> bool {
+        let marked_end = self.repair_state.locked().marked_end;
+        marked_end.is_some_and(|end| end > self.reader.local_start())
+            || self.damage().iter().any(|range| self.is_lost(range.from))
+    }
+
+    /// Notes a batch that marks the records before `end` as lost.
+    pub(super) fn note_lost_mark(&self, end: Offset) {
+        let mut state = self.repair_state.locked();
+        state.marked_end = state.marked_end.max(Some(end));
+    }
+
+    /// Whether any damaged records may still be on another replica, whether this replica leads or follows.
+    pub fn needs_repair(&self) -> bool {
+        self.damage().iter().any(|range| !self.is_lost(range.from))
+    }
+
+    fn is_lost(&self, offset: Offset) -> bool {
+        self.repair_state.locked().lost.iter().any(|range| range.contains(offset))
+    }
+
     pub(crate) fn may_repair_at(&self, offset: Offset) -> bool {
-        self.has_followers.load(Ordering::Acquire)
-            && !self.repair_state.locked().lost.iter().any(|range| range.contains(offset))
+        self.has_followers.load(Ordering::Acquire) && !self.is_lost(offset)
     }
 
     /// Refuses writes during the first attempts of a repair, if the state of the producers lacks
@@ -170,7 +191,8 @@ impl Partition {
 
     /// Call this when no damage is left.
     pub fn end_repair(&self) {
-        *self.repair_state.locked() = RepairState::default();
+        let mut state = self.repair_state.locked();
+        *state = RepairState { marked_end: state.marked_end, ..RepairState::default() };
     }
 
     /// The damaged range that caused `error` for a follower at `from`. `None` for other errors, and if the damaged records
@@ -255,8 +277,10 @@ impl Partition {
         range: &DamagedRange,
         now: TimestampMs,
     ) -> Result<ReplicaPosition, PartitionError> {
-        self.append_as_follower(epoch, range.leaders, |log| {
+        let position = self.append_as_follower(epoch, range.leaders, |log| {
             log.append_lost_range(range.epoch, range.next, now)
-        })
+        })?;
+        self.note_lost_mark(range.next);
+        Ok(position)
     }
 }

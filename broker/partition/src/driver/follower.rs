@@ -193,6 +193,12 @@ impl Partition {
         self.step(&Input::Halt, |_| {})
     }
 
+    /// Whether this follower has stopped for the rest of the epoch, because its log contradicts the leader's.
+    pub fn is_halted(&self) -> bool {
+        let Ok(replica) = self.replica.lock() else { return false };
+        replica.follower().is_some_and(FollowerState::is_halted)
+    }
+
     /// Rejects results of another epoch, and everything once the replica has halted. The caller holds the `log` lock, under
     /// which the role changes.
     pub(crate) fn check_follows(&self, epoch: LeaderEpoch) -> Result<(), PartitionError> {

@@ -399,6 +399,9 @@ impl Partition {
 
     pub(super) fn read_failed(&self, error: ReadError) -> PartitionError {
         let name = self.to_string();
+        if let ReadError::Corrupt { next_good, is_lost: true, .. } = error {
+            self.note_lost_mark(next_good);
+        }
         match error {
             ReadError::Corrupt { from, .. } if self.may_repair(&error) => {
                 PartitionError::Repairing { name, offset: from }

@@ -7,6 +7,8 @@ use thalweg_storage::BadRange;
 pub(crate) struct RepairState {
     /// Damaged ranges that every other replica lacks too. Only for these are readers told where to continue.
     pub(crate) lost: Vec<BadRange>,
+    /// The end of the last range that a batch marks as lost, as far as appends and reads have met such batches.
+    pub(crate) marked_end: Option<Offset>,
     /// The log has to be copied as a whole: the records of the other replicas do not fit into it,
     /// or the leader has deleted batches that the state of the producers lacks.
     pub(crate) wants_copy: bool,

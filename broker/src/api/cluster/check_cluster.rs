@@ -3,8 +3,7 @@
 use thalweg_protocol::BrokerId;
 
 use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
-use crate::cluster::{CheckResult, Finding};
-use crate::partition::Directory;
+use crate::cluster::CheckResult;
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -15,34 +14,15 @@ pub(crate) struct Request {
 impl Call for Request {
     type Response = CheckResult;
 
+    /// The result counts the topics that the caller may not describe, but does not name them.
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<CheckResult> {
         guard.whole(Operation::Describe, Resource::Cluster)
     }
 
-    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<CheckResult> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<CheckResult> {
+        let view = Guard::new(&services, &context).view();
         Started::pending(async move {
-            let mut result = services.checker.check(self.stop).await;
-            // A single broker sends no heartbeats, so the metadata knows nothing of its disks.
-            if self.stop.is_none() && services.metadata.image().brokers().len() == 1 {
-                let (me, directories) = (services.table.me(), services.table.directories());
-                result.problems.extend(directories.iter().filter_map(|it| disk_problem(me, it)));
-            }
-            Ok(result)
+            Ok(services.checker.check(self.stop, &|topic| view.shows(topic)).await)
         })
     }
-}
-
-fn disk_problem(broker: BrokerId, directory: &Directory) -> Option<Finding> {
-    let (dir, (state, reason)) = (directory.dir(), directory.state_in_words());
-    let path = dir.path().display();
-    let (code, problem) = if dir.is_offline() {
-        ("directory-offline", format!("has a log directory that is unusable: {path}: {reason}"))
-    } else if directory.hangs() {
-        ("broker-sick", format!("is sick: the disk of {path} hangs"))
-    } else if dir.is_full() {
-        ("broker-sick", format!("is sick: {path} is {state}: {reason}"))
-    } else {
-        return None;
-    };
-    Some(Finding::new(code, format!("broker {broker} {problem}")))
 }

@@ -6,6 +6,7 @@ pub(crate) mod describe_cluster;
 pub(crate) mod describe_quorum;
 mod drain_broker;
 pub(crate) mod log_dirs;
+pub(crate) mod own_problems;
 pub(crate) mod remove_broker;
 mod resume_expiry;
 pub(crate) mod upgrade_cluster;

@@ -119,6 +119,11 @@ impl SchemaRegistry {
         }
     }
 
+    /// Why this broker cannot read the registry that it leads. The first call after an election loads the registry.
+    pub(crate) fn load_failure(&self) -> Option<String> {
+        self.led.locked().upgrade()?.failure()
+    }
+
     fn led(&self, leadership: Leadership) -> Arc<Led> {
         let mut known = self.led.locked();
         if let Some(led) = known.upgrade().filter(|led| led.leadership.is(&leadership)) {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::batch::{AbortFilter, Batch, BatchReader};
 use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_registry::Registry;
@@ -28,6 +29,8 @@ pub(super) struct Led {
     pub(super) leadership: Leadership,
     /// Locked during a replay. Each call works on a snapshot, so a replay copies the state only if it meets a call.
     state: Arc<Mutex<Arc<Registry>>>,
+    /// Why the last replay has failed, if it has.
+    failure: std::sync::Mutex<Option<String>>,
     reads: ReadPool,
     pub(super) metrics: Arc<SchemaMetrics>,
 }
@@ -49,7 +52,22 @@ impl Led {
         reads: ReadPool,
         metrics: Arc<SchemaMetrics>,
     ) -> Self {
-        Self { leadership, state: Arc::default(), reads, metrics }
+        Self {
+            leadership,
+            state: Arc::default(),
+            failure: std::sync::Mutex::default(),
+            reads,
+            metrics,
+        }
+    }
+
+    pub(super) fn failure(&self) -> Option<String> {
+        self.failure.locked().clone()
+    }
+
+    fn set_failure(&self, error: Option<&RegistryError>) {
+        self.metrics.load_failed.set(u8::from(error.is_some()));
+        *self.failure.locked() = error.map(ToString::to_string);
     }
 
     /// Replays each commit until the leadership ends. An idle registry would otherwise miss the tombstones that a mirror
@@ -61,6 +79,7 @@ impl Led {
             drop(self.catch_up().await);
             reader.changed().await;
         }
+        self.set_failure(None);
         self.metrics.versions.set(0);
         self.metrics.memory_bytes.set(0);
     }
@@ -106,7 +125,9 @@ impl Led {
                 }
                 replayed.map(|()| Arc::clone(&state))
             };
-            self.reads.run(replay).await?
+            let replayed = self.reads.run(replay).await;
+            self.set_failure(replayed.as_ref().err());
+            replayed?
         };
         // A follower's log may have another history.
         self.leadership.check()?;

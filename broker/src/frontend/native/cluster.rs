@@ -7,6 +7,7 @@ use super::request::{Decoded, RequestContext, Translate};
 use crate::api::cluster::{check_cluster, describe_cluster, remove_broker, upgrade_cluster};
 use crate::api::native_fields::{count, endpoint, millis, split};
 use crate::api::replicas::elect_leaders;
+use crate::base::Problem;
 use crate::cluster::{CheckResult, Finding, METADATA_VERSION};
 use crate::frontend::{Reply, error_codes};
 
@@ -74,11 +75,27 @@ impl Translate for native::CheckClusterRequest {
 }
 
 fn checked(result: CheckResult) -> Reply<native::CheckClusterResponse> {
+    let brief = |problem: Problem| native::Finding { code: problem.code, message: problem.message };
     let message = native::CheckClusterResponse {
-        problems: result.problems.into_iter().map(finding).collect(),
-        warnings: result.warnings.into_iter().map(finding).collect(),
+        problems: result.problems.into_iter().map(brief).collect(),
+        warnings: result.warnings.into_iter().map(brief).collect(),
     };
     Reply::plain(message)
+}
+
+impl Translate for native::ListProblemsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(check_cluster::Request { stop: self.stop }, listed)
+    }
+}
+
+fn listed(result: CheckResult) -> Reply<native::ListProblemsResponse> {
+    let problem = |problem: Problem| {
+        let Problem { code, is_warning, broker, message, remedy, topics } = problem;
+        native::ListedProblem { code, is_warning, broker, message, remedy, topics }
+    };
+    let problems = result.problems.into_iter().chain(result.warnings).map(problem).collect();
+    Reply::plain(native::ListProblemsResponse { problems, mirrors: count(result.mirrors) })
 }
 
 fn finding(finding: Finding) -> native::Finding {

@@ -7,7 +7,8 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
-use crate::cluster::{CheckResult, Finding};
+use crate::base::{Problem, ProblemKind};
+use crate::cluster::CheckResult;
 
 #[derive(Debug, Serialize)]
 struct Answer<'a> {
@@ -20,12 +21,13 @@ struct Answer<'a> {
 struct Line<'a> {
     code: &'a str,
     message: &'a str,
+    remedy: &'a str,
 }
 
 /// The result while the broker starts, and has no metadata that it could rely on.
 pub(super) fn starting() -> CheckResult {
-    let problem = Finding::new("starting", "this broker has not finished its start");
-    CheckResult { problems: vec![problem], warnings: Vec::new() }
+    let problem = Problem::new(ProblemKind::Starting, "this broker has not finished its start");
+    CheckResult { problems: vec![problem], ..CheckResult::default() }
 }
 
 pub(super) fn respond(result: &CheckResult, is_json: bool) -> Response {
@@ -46,6 +48,9 @@ pub(super) fn respond(result: &CheckResult, is_json: bool) -> Response {
     (status, text).into_response()
 }
 
-fn lines(findings: &[Finding]) -> Vec<Line<'_>> {
-    findings.iter().map(|it| Line { code: it.code, message: &it.message }).collect()
+fn lines(findings: &[Problem]) -> Vec<Line<'_>> {
+    findings
+        .iter()
+        .map(|it| Line { code: &it.code, message: &it.message, remedy: &it.remedy })
+        .collect()
 }

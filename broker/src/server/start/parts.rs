@@ -10,6 +10,7 @@ use super::error::StartError;
 use super::join::Membership;
 use super::listening::Listening;
 use super::supervision::supervised;
+use crate::api::cluster::own_problems::own_problems;
 use crate::api::{Pacer, SearchPool, Services};
 use crate::base::ReadPool;
 use crate::base::Tasks;
@@ -211,6 +212,10 @@ impl Parts {
             guarded_clock: Arc::clone(&self.listening.guarded_clock),
             stop: self.listening.stop.clone(),
         });
+        // The services own the checker, which must not keep them alive in turn.
+        let weak = Arc::downgrade(&services);
+        let readiness = self.listening.readiness.clone();
+        services.checker.answer_with(move || Some(own_problems(&*weak.upgrade()?, &readiness)));
         let identity = BrokerIdentity {
             cluster: self.membership.cluster,
             broker: self.listening.config.broker_id(),

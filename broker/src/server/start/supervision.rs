@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::base::{Readiness, Tasks};
+use crate::base::{ProblemKind, Readiness, Tasks};
 use crate::metrics::Metrics;
 
 /// Supervises tasks and counts their panics.
@@ -17,6 +17,6 @@ pub(super) fn supervised_threads(metrics: &Arc<Metrics>, readiness: &Readiness) 
     Tasks::new(move |failure| {
         metrics.broker.task_panics.increment(1);
         let reason = format!("it has panicked, restart the broker: {}", failure.message);
-        readiness.not_ready(format!("{} thread", failure.name), reason);
+        readiness.fail(format!("{} thread", failure.name), ProblemKind::BrokerFailed, reason);
     })
 }

@@ -246,6 +246,7 @@ fn cluster() -> Vec<Row> {
     vec![
         native(&[(Describe, Cluster)], |_| n::DescribeClusterRequest {}),
         native(&[(Describe, Cluster)], |_| n::CheckClusterRequest { stop: None }),
+        native(&[(Describe, Cluster)], |_| n::ListProblemsRequest { stop: None }),
         native(&[(Describe, Cluster)], |_| n::VotersRequest { choose: None, accept_single: false }),
         native(&[(Alter, Cluster)], |_| n::VotersRequest {
             choose: Some(Vec::new()),

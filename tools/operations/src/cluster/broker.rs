@@ -6,7 +6,7 @@ use thalweg_client::{Admin, BrokerSetting};
 
 use super::inspection::inspect;
 use super::status::BrokerStatus;
-use crate::broker_state::BrokerState;
+use crate::health::ShownProblem;
 use crate::topics::readable_value;
 use crate::{Failure, FailureKind, values};
 
@@ -61,7 +61,10 @@ pub async fn describe_broker(admin: &Admin, id: i32) -> Result<BrokerDescription
     let shown =
         |BrokerSetting { key, value, source, doc, .. }| ShownSetting { key, value, source, doc };
     Ok(BrokerDescription {
-        problem: BrokerState::of(broker, status.answers).advice(broker),
+        problem: inspection
+            .state(broker)
+            .problem(broker)
+            .map(|it| ShownProblem::from(it).to_string()),
         status,
         settings_error: settings.as_ref().err().cloned(),
         settings: settings.into_iter().flatten().map(shown).collect(),

@@ -1,11 +1,10 @@
-//! Full disks in the results of commands: names them in a check, and tells whether a change has
-//! freed space on them.
+//! Full disks in the results of commands: tells whether a change has freed space on them.
 
 use std::time::Duration;
 
-use thalweg_client::{Admin, ClusterCheck, DescribedBroker, DescribedDirectory, Finding};
+use thalweg_client::{Admin, DescribedBroker, DescribedDirectory};
 
-use crate::broker_state::{BrokerState, full_directories};
+use crate::broker_state::full_directories;
 use crate::clock::Started;
 
 /// A broker looks for space to free twice a second, and may have to copy a part of a segment.
@@ -48,20 +47,6 @@ impl FullDisks {
 
     pub const fn is_empty(&self) -> bool {
         self.brokers.is_empty()
-    }
-
-    /// Puts the brokers' own words in place of those of the metadata, which cannot tell a full disk
-    /// from a disk that hangs.
-    pub fn explain(&self, check: &mut ClusterCheck) {
-        for broker in &self.brokers {
-            let start = format!("broker {} is sick: ", broker.id);
-            let is_about = |it: &&mut Finding| it.message.starts_with(&start);
-            if let Some(problem) = check.problems.iter_mut().find(is_about)
-                && let Some(message) = BrokerState::of(broker, true).warning(broker)
-            {
-                problem.message = message;
-            }
-        }
     }
 
     /// Call this after a change that may delete records. Waits a moment for space, and returns a

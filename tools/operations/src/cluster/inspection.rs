@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use thalweg_client::{
-    Admin, AdminError, BrokerId, CallError, ClusterSurvey, Moves, OfflineReplica, ReplicatedTopic,
-    VoterAttendance,
+    Admin, BrokerId, ClusterSurvey, DescribedBroker, Moves, ReplicatedTopic, VoterAttendance,
 };
 
-use super::defaults::differing_defaults;
 use super::progress::{CatchUp, catch_up};
-use super::trouble::Trouble;
+use crate::broker_state::BrokerState;
 use crate::failure::Failure;
+use crate::health::{self, Health, attendance};
 
 /// The time between two samples from which the speed of lagging replicas is computed.
 const SAMPLE: Duration = Duration::from_millis(500);
@@ -19,24 +18,17 @@ const SAMPLE: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub struct Inspection {
     pub survey: ClusterSurvey,
+    pub health: Health,
     /// The brokers with replicas that are not in sync.
     pub behind: Vec<CatchUp>,
-    pub offline: Vec<OfflineReplica>,
     pub voters: VoterAttendance,
     /// `None` without a controller.
     pub moves: Option<Moves>,
 }
 
 impl Inspection {
-    /// Asks for the details of all problems.
-    pub async fn trouble(&self) -> Trouble {
-        let trouble = Trouble::find(&self.survey, self.voters.clone(), self.offline.clone()).await;
-        trouble.with_strays(&self.survey).await
-    }
-
-    /// One message for each default for topics in which the brokers differ.
-    pub async fn differing_defaults(&self) -> Vec<String> {
-        differing_defaults(&self.survey).await
+    pub fn state(&self, broker: &DescribedBroker) -> BrokerState {
+        BrokerState::of(broker, !self.survey.silent.contains(&broker.id))
     }
 
     /// Whether the broker is draining or drained; `None` without a controller.
@@ -48,13 +40,13 @@ impl Inspection {
 /// Asks all brokers. While replicas lag, measuring their speed takes half a second.
 pub async fn inspect(admin: &Admin) -> Result<Inspection, Failure> {
     let survey = admin.survey().await?;
-    let (mut behind, mut offline) = (Vec::new(), Vec::new());
-    if survey.cluster.brokers.len() > 1 {
-        (behind, offline) = look_twice(&survey.admin).await?;
-    }
-    let voters = attendance(&survey).await?;
-    let moves = moves(&survey).await;
-    Ok(Inspection { survey, behind, offline, voters, moves })
+    let (health, behind, voters, moves) = tokio::join!(
+        Box::pin(health::find(&survey)),
+        look_twice(&survey),
+        attendance(&survey),
+        moves(&survey)
+    );
+    Ok(Inspection { survey, health, behind: behind?, voters: voters?, moves })
 }
 
 /// The moves, if a controller can report them. The rest of the status must not depend on it.
@@ -65,35 +57,19 @@ async fn moves(survey: &ClusterSurvey) -> Option<Moves> {
     survey.admin.describe_moves().await.ok()
 }
 
-/// The voters that have answered. In a cluster of one broker, or of a release without voters, the controller is the only one.
-pub async fn attendance(survey: &ClusterSurvey) -> Result<VoterAttendance, Failure> {
-    let mut voters = vec![survey.cluster.controller];
-    if survey.cluster.brokers.len() > 1 {
-        match survey.admin.voters().await {
-            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
-            listed => {
-                let voting = listed?.voters.into_iter().filter(|it| it.role != "learner");
-                voters = voting.map(|it| it.broker).collect();
-            }
-        }
+/// Takes two samples and returns the brokers with lagging replicas.
+async fn look_twice(survey: &ClusterSurvey) -> Result<Vec<CatchUp>, Failure> {
+    let admin = &survey.admin;
+    if survey.cluster.brokers.len() <= 1 {
+        return Ok(Vec::new());
     }
-    // A removed broker may still have its vote.
-    let is_known = |voter: &BrokerId| survey.cluster.brokers.iter().any(|it| it.id == *voter);
-    let answers = |voter: &BrokerId| is_known(voter) && !survey.silent.contains(voter);
-    let (answering, silent) = voters.into_iter().partition(answers);
-    Ok(VoterAttendance { answering, silent })
-}
-
-/// Takes two samples and returns the brokers with lagging replicas, and the replicas that cannot catch up because they are
-/// offline.
-async fn look_twice(admin: &Admin) -> Result<(Vec<CatchUp>, Vec<OfflineReplica>), Failure> {
     let first = admin.describe_replicas(None, true).await?;
     if first.is_empty() {
-        return Ok((Vec::new(), Vec::new()));
+        return Ok(Vec::new());
     }
     tokio::time::sleep(SAMPLE).await;
     let second: Vec<ReplicatedTopic> = admin.describe_replicas(None, true).await?;
     let names = second.iter().map(|topic| topic.name.clone()).collect();
     let offline = admin.offline_replicas(Some(names)).await?;
-    Ok((catch_up(&first, &second, SAMPLE, &offline), offline))
+    Ok(catch_up(&first, &second, SAMPLE, &offline))
 }

@@ -2,14 +2,15 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use thalweg_base::ProblemKind;
 use thalweg_client::{ClusterSurvey, DescribedBroker};
 
 use super::balancer::ShownBalancer;
-use super::clocks;
 use super::inspection::Inspection;
 use super::progress::CatchUp;
 use super::versions::Versions;
 use crate::broker_state::ShownState;
+use crate::health::{Health, clocks};
 
 /// A cluster with its brokers.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -38,6 +39,8 @@ pub struct ClusterStatus {
     pub behind: Vec<CatchUp>,
     /// One message for each default for topics in which the brokers differ.
     pub differing_defaults: Vec<String>,
+    #[serde(flatten)]
+    pub health: Health,
 }
 
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -78,8 +81,8 @@ pub struct DirectoryStatus {
 }
 
 impl ClusterStatus {
-    pub async fn of(inspection: &Inspection) -> Self {
-        let Inspection { survey, behind, voters, moves, .. } = inspection;
+    pub fn of(inspection: &Inspection) -> Self {
+        let Inspection { survey, health, behind, voters, moves } = inspection;
         let moves = moves.as_ref();
         let ClusterSurvey { cluster, silent, .. } = survey;
         Self {
@@ -102,7 +105,8 @@ impl ClusterStatus {
             balancer: moves.and_then(|it| it.balancer.as_ref()).map(ShownBalancer::of),
             brokers: cluster.brokers.iter().map(|it| BrokerStatus::of(it, inspection)).collect(),
             behind: behind.clone(),
-            differing_defaults: inspection.differing_defaults().await,
+            differing_defaults: health.messages(ProblemKind::DefaultsDiffer),
+            health: health.clone(),
         }
     }
 }

@@ -5,7 +5,8 @@
 //! |---|---|
 //! | the group has no offsets and owns no partition | `NoOffsets` |
 //! | the group has no members, and a copier has committed all its offsets | `AtSource` |
-//! | it is the group in which copiers report | `KeepingUp` |
+//! | it is the group in which copiers report, and it has had no commit for a minute | `Unattended` |
+//! | it is that group | `KeepingUp` |
 //! | a committed offset is below the log start | `RecordsDeleted` |
 //! | a committed offset is beyond the high watermark | `BeyondEnd` |
 //! | the end of a partition is not known | `NoLeader` |
@@ -103,7 +104,7 @@ impl Diagnosed {
     }
 
     /// The explanation of a finding and its remedy. Commands stand between backticks.
-    pub const fn advice(&self) -> Option<&'static str> {
+    pub fn advice(&self) -> Option<&'static str> {
         match self.status {
             Status::RecordsDeleted => Some(
                 "Retention or a request has deleted them. The number counts offsets, so it includes the markers of \
@@ -138,6 +139,12 @@ impl Diagnosed {
                 "Its lag is that of the last copied offsets. To move it, stop its consumers, run `thalweg migrate --once`, and \
                  start them here. If its topics are promoted, it has its last offsets already: start its consumers here.",
             ),
+            Status::Unattended => Some(
+                "The mirrors get no records. Start `thalweg migrate` again; `thalweg migrate status` shows each mirror.",
+            ),
+            Status::KeepingUp if self.group == PROGRESS_GROUP => Some(
+                "Its lag says nothing about the mirrors. `thalweg migrate status` shows whether they are being copied.",
+            ),
             Status::Retrying => Some(
                 "Workers have released them or let their locks expire, or producers have delayed them. The queue delivers \
                  them when they are due.",
@@ -164,7 +171,7 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
     } else if group.is_copied && group.members.is_empty() {
         (Status::AtSource, None)
     } else if group.group == PROGRESS_GROUP {
-        (Status::KeepingUp, None)
+        (if group.commits_per_minute == 0 { Status::Unattended } else { Status::KeepingUp }, None)
     } else if let Some(worst) = deleted.max_by_key(|it| it.findings.deleted_records) {
         (Status::RecordsDeleted, Some(worst))
     } else if let Some(beyond) = all().find(|it| it.findings.is_beyond_end) {
@@ -292,6 +299,7 @@ fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String
         Status::AtSource => {
             format!("The {noun} has not run here yet, and has the source's offsets")
         }
+        Status::Unattended => "No copier has reported in the last minute".to_owned(),
         Status::KeepingUp if group.group == PROGRESS_GROUP => {
             "The copiers of mirrors report their progress in this group".to_owned()
         }

@@ -10,6 +10,8 @@ use super::history::History;
 use super::rate::{Rate, sum};
 use super::sample::Sample;
 use crate::broker_state::{BrokerState, ShownState, directory_trouble};
+use crate::migration::mirror_source;
+use crate::remote::is_tiered;
 use crate::topics::{RecordCount, out_of_sync};
 
 /// Everything that `thalweg top` and the console show.
@@ -48,9 +50,6 @@ pub struct Broker {
     /// The state in words.
     #[serde(skip)]
     pub state: String,
-    /// A sentence about the broker if it is not well.
-    #[serde(skip)]
-    pub warning: Option<String>,
     pub leaders: u32,
     pub replicas: u32,
     /// Records per second into the partitions that it leads.
@@ -68,6 +67,10 @@ pub struct Broker {
 pub struct Topic {
     pub topic: String,
     pub internal: bool,
+    #[serde(skip)]
+    pub is_mirror: bool,
+    #[serde(skip)]
+    pub is_tiered: bool,
     pub records: i64,
     /// The same for people, who must not take the offsets of a compacted topic for records.
     #[serde(skip)]
@@ -139,6 +142,13 @@ impl Figures {
         self.groups.iter().find(|it| it.group == name)
     }
 
+    /// Whether a broker or a partition is visibly unwell.
+    pub fn show_trouble(&self) -> bool {
+        let is_unwell = |it: &Broker| it.state != "gone" && it.health.health != "online";
+        self.partitions_leaderless + self.partitions_under_replicated > 0
+            || self.brokers.iter().any(is_unwell)
+    }
+
     /// Whether partitions move, or the brokers differ by more than one replica or leader.
     pub fn is_unbalanced(&self) -> bool {
         self.partitions_moving > Some(0) || self.replica_skew.max(self.leader_skew) > Some(1)
@@ -171,8 +181,6 @@ fn broker(it: &DescribedBroker, sample: &Sample, topics: &[Topic]) -> Broker {
     let is_listed = sample.cluster.brokers.iter().any(|listed| listed.id == it.id);
     let answers = is_listed && !sample.silent.contains(&it.id);
     let state = BrokerState::of(it, answers);
-    let down =
-        matches!(state, BrokerState::Down(_)).then(|| format!("broker {} is {state}", it.id));
     let led = topics.iter().flat_map(|topic| &topic.partitions);
     let led = led.filter(|partition| partition.leader == it.id.get());
     let broken = it.directories.iter().find(|directory| directory.state != "online");
@@ -185,7 +193,6 @@ fn broker(it: &DescribedBroker, sample: &Sample, topics: &[Topic]) -> Broker {
         is_gone: !answers,
         health: ShownState::of(it, answers),
         state: if is_listed { state.to_string() } else { "gone".to_owned() },
-        warning: state.warning(it).or(down).filter(|_| is_listed),
         leaders: it.leaders,
         replicas: it.replicas,
         records_per_second: sum(led.map(|partition| partition.records_per_second)),
@@ -204,6 +211,8 @@ fn topic(it: &DescribedTopic, history: &History) -> Topic {
     Topic {
         topic: it.name.clone(),
         internal: it.internal,
+        is_mirror: mirror_source(it).is_some(),
+        is_tiered: is_tiered(it),
         records: partitions.iter().map(|it| (it.high_watermark - it.log_start).max(0)).sum(),
         record_count: RecordCount::of(it),
         log_bytes,

@@ -14,6 +14,7 @@ use super::sample::{RoundResult, Sample};
 use super::unknown::{self, Unknown};
 use crate::clock::Started;
 use crate::failure::Failure;
+use crate::health::{self, Health};
 use crate::transactions::Holds;
 
 /// The time for the groups while a broker is silent or sick. It may be their coordinator, and must not delay the other figures.
@@ -24,6 +25,9 @@ const MOVES_MAX: Duration = Duration::from_secs(1);
 
 /// The time for open transactions and for the disks of queues, whose coordinators may be loading.
 const HOLDS_MAX: Duration = Duration::from_secs(1);
+
+/// The least pause between two checks of the cluster, each of which opens a connection to every broker.
+const CHECK_PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The subject of a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,11 +46,24 @@ pub async fn rounds(
     (interval, deadline): (Duration, Duration),
     results: mpsc::Sender<RoundResult>,
 ) -> Result<(), AdminError> {
-    loop {
-        if results.send(round(&admin, Scope::Cluster, started, deadline).await?).await.is_err() {
-            return Ok(());
+    let samples = async {
+        while results.send(round(&admin, Scope::Cluster, started, deadline).await?).await.is_ok() {
+            sleep(interval).await;
         }
-        sleep(interval).await;
+        Ok(())
+    };
+    let checks = async {
+        loop {
+            let health = Box::pin(health::survey_and_find(&admin)).await;
+            if results.send(RoundResult::Health(Box::new(health))).await.is_err() {
+                return;
+            }
+            sleep(interval.max(CHECK_PAUSE_MIN)).await;
+        }
+    };
+    tokio::select! {
+        ended = Box::pin(samples) => ended,
+        () = Box::pin(checks) => Ok(()),
     }
 }
 
@@ -136,10 +153,12 @@ async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Queues, Vec<Unkno
     Ok((described, queues, unknown))
 }
 
-/// Requests two samples, from which rates can be computed. Any error is final.
-pub async fn twice(admin: &Admin, interval: Duration) -> Result<[Sample; 2], Failure> {
+/// Requests two samples, from which rates can be computed, and the list of problems. Any error is final.
+pub async fn twice(admin: &Admin, interval: Duration) -> Result<([Sample; 2], Health), Failure> {
     let started = Started::now();
     let first = sample(admin, Scope::Cluster, started).await?;
     sleep(interval).await;
-    Ok([first, sample(admin, Scope::Cluster, started).await?])
+    let health = Box::pin(health::survey_and_find(admin));
+    let (second, health) = tokio::join!(sample(admin, Scope::Cluster, started), health);
+    Ok(([first, second?], health))
 }

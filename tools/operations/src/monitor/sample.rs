@@ -6,6 +6,7 @@ use thalweg_client::{BrokerId, ClusterDescription, DescribedGroup, DescribedTopi
 
 use super::queue::Queues;
 use super::unknown::Unknown;
+use crate::health::Health;
 use crate::transactions::Holds;
 
 /// The responses of one round of requests.
@@ -33,6 +34,8 @@ pub struct Sample {
 #[derive(Clone, Debug)]
 pub enum RoundResult {
     Sample(Box<Sample>),
+    /// The list of problems, which has rounds of its own, because it may take seconds.
+    Health(Box<Health>),
     /// No broker answered.
     Silence {
         reason: String,

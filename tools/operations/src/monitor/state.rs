@@ -13,12 +13,15 @@ use super::history::History;
 use super::queue::Queues;
 use super::sample::{RoundResult, Sample};
 use super::unknown;
+use crate::health::Health;
 use crate::transactions::Holds;
 
 /// The newest figures. While no broker answers, the last figures stay, and `silence` marks them as old.
 #[derive(Debug)]
 pub struct Monitor {
     pub figures: Arc<Figures>,
+    /// The newest list of problems; `None` until it arrives, and when the figures have shown it to be outdated.
+    pub health: Option<Arc<Health>>,
     /// When the newest figures arrived.
     pub sampled_at: Option<Duration>,
     /// The reason why the last round has failed.
@@ -39,6 +42,7 @@ impl Monitor {
     pub fn new(window: Duration) -> Self {
         Self {
             figures: Arc::default(),
+            health: None,
             sampled_at: None,
             silence: None,
             groups_unknown: Vec::new(),
@@ -54,7 +58,9 @@ impl Monitor {
     pub fn apply(&mut self, result: RoundResult) {
         match result {
             RoundResult::Sample(sample) => self.take(*sample),
+            RoundResult::Health(health) => self.health = Some(health.into()),
             RoundResult::Silence { reason } => {
+                self.health = None;
                 self.silence = Some(reason);
                 self.history.clear();
             }
@@ -82,6 +88,7 @@ impl Monitor {
         let diagnosed = |it| Diagnosed::of(Group::of(it, &self.queues, &self.holds, &self.history));
         let groups = self.groups.iter().map(diagnosed).collect();
         self.figures = Arc::new(Figures::of(&sample, groups, &self.brokers, &self.history));
+        self.health.take_if(|health| health.passes() && self.figures.show_trouble());
         (self.sampled_at, self.silence) = (Some(sample.at), None);
     }
 }

@@ -29,6 +29,7 @@ pub enum Status {
     HeldByKey,
     Retrying,
     AtSource,
+    Unattended,
 }
 
 /// The urgency of a status, from harmless to grave.
@@ -42,7 +43,7 @@ pub enum Severity {
 }
 
 impl Status {
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 20] = [
         Self::RecordsDeleted,
         Self::BeyondEnd,
         Self::NoLeader,
@@ -50,6 +51,7 @@ impl Status {
         Self::OpenTransaction,
         Self::StuckPartition,
         Self::NoMembers,
+        Self::Unattended,
         Self::Rebalancing,
         Self::UnwrittenLetters,
         Self::HeldByKey,
@@ -86,6 +88,7 @@ impl Status {
             Self::HeldByKey => "held-by-key",
             Self::Retrying => "retrying",
             Self::AtSource => "at-source",
+            Self::Unattended => "unattended",
         }
     }
 
@@ -93,6 +96,7 @@ impl Status {
         match self {
             Self::NoOffsets | Self::CaughtUp | Self::KeepingUp | Self::AtSource => Severity::Fine,
             Self::NoMembers
+            | Self::Unattended
             | Self::Rebalancing
             | Self::CatchingUp
             | Self::HotPartition

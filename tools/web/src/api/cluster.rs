@@ -18,7 +18,10 @@ use crate::route::Route;
 pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::get("/v1/cluster", status)
-            .named("describeCluster", "Show brokers, their disks, and lagging replicas")
+            .named(
+                "describeCluster",
+                "Show brokers, their disks, lagging replicas, and all problems",
+            )
             .response::<ClusterStatus>(StatusCode::OK),
         Route::get("/v1/cluster/moves", moves)
             .named("listMoves", "Show the moves and drains that are under way")
@@ -40,7 +43,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn status(caller: Caller, _: Query<NoParameters>) -> Result<Json<ClusterStatus>, HttpError> {
-    Ok(Json(ClusterStatus::of(&cluster::inspect(&caller.client().admin()).await?).await))
+    Ok(Json(ClusterStatus::of(&cluster::inspect(&caller.client().admin()).await?)))
 }
 
 async fn moves(caller: Caller, _: Query<NoParameters>) -> Result<Json<MoveList>, HttpError> {

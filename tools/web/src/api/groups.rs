@@ -39,7 +39,7 @@ struct Selection {
     /// Only groups with one of these statuses.
     #[serde(default)]
     #[schemars(inner(pattern(
-        r"^(records-deleted|beyond-end|no-leader|full-disk|open-transaction|no-members|rebalancing|unwritten-letters|held-by-key|retrying|behind|keeping-up|caught-up|at-source|no-offsets)$"
+        r"^(records-deleted|beyond-end|no-leader|full-disk|open-transaction|no-members|unattended|rebalancing|unwritten-letters|held-by-key|retrying|behind|keeping-up|caught-up|at-source|no-offsets)$"
     )))]
     status: Vec<String>,
     /// The order of the groups; by default `name`.

@@ -70,7 +70,7 @@ fn verdict(snapshot: &Snapshot) -> Markup {
             @else if answering == all { "All " (all) " brokers answer. " }
             @else { (answering) " of " (all) " brokers " @if answering == 1 { "answers. " } @else { "answer. " } }
             @match (figures.partitions_leaderless, figures.partitions_under_replicated) {
-                (0, 0) if answering == all => { "Every partition has a leader, and every replica is in sync." }
+                (0, 0) if tone == Tone::Good => { "Every partition has a leader, and every replica is in sync." }
                 (0, 0) => {}
                 (none, under) => {
                     "Partitions, internal ones included: " (grouped(none)) " without a leader, "
@@ -86,15 +86,13 @@ fn verdict(snapshot: &Snapshot) -> Markup {
 }
 
 fn problems(snapshot: &Snapshot) -> Markup {
-    let problems = &snapshot.problems;
-    let leaderless = (!problems.leaderless.is_empty()).then(|| problems.leaderless.join("\n"));
-    let grave = problems.headline.iter().chain(&leaderless).map(|it| (Tone::Bad, it));
-    let warnings = problems.warnings.iter().map(|it| (Tone::Warn, it));
-    let unknown = snapshot.groups_unknown.iter().map(|it| (Tone::Unknown, it));
+    let headline = snapshot.health.as_ref().and_then(|health| health.headline.as_ref());
     html! {
         div #problems {
             @if snapshot.silence.is_none() {
-                @for (tone, text) in grave.chain(warnings).chain(unknown) { (ui::notice(tone, &ui::prose(text))) }
+                @if let Some(text) = headline { (ui::notice(Tone::Bad, &ui::prose(text))) }
+                @for (tone, problem) in snapshot.problems() { (ui::problem(tone, problem)) }
+                @for text in &snapshot.groups_unknown { (ui::notice(Tone::Unknown, &ui::prose(text))) }
             }
         }
     }
@@ -148,12 +146,13 @@ fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
             thead { tr { th.grow { "Topic" } th {} th.num { "Records/s" } th.num.wide { "Size" } } }
             tbody { @for it in topics.iter().take(ROWS_MAX) {
                 tr {
-                    td.grow { a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) } }
+                    td.grow { a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) } (ui::topic_marks(it)) }
                     td {
-                        @if ui::topic_tone(it) == Tone::Good {
+                        @let problem = viewer.snapshot.problem_of(&it.topic);
+                        @if ui::topic_tone(it) == Tone::Good && problem.is_none() {
                             (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone()))))
                         } @else {
-                            (ui::topic_health(it))
+                            (ui::topic_health(it, problem))
                         }
                     }
                     td.num { (ui::rate(it.records_per_second)) }

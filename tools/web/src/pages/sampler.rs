@@ -10,15 +10,14 @@ use std::time::Duration;
 use thalweg_client::{Admin, AdminError, ErrorCode};
 use thalweg_operations::Failure;
 use thalweg_operations::clock::{Started, wall_clock};
-use thalweg_operations::cluster::{self, Trouble};
+use thalweg_operations::health;
 use thalweg_operations::monitor::poll::{self, Scope};
-use thalweg_operations::monitor::{Figures, Metric, Monitor, Series, Timeline};
+use thalweg_operations::monitor::{Figures, Metric, Monitor, RoundResult, Series, Timeline};
 use thalweg_operations::wording::for_http;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
-use super::snapshot::{Problems, Snapshot};
-use super::ui::Tone;
+use super::snapshot::Snapshot;
 use crate::caller::Caller;
 use crate::clock;
 use crate::web::Web;
@@ -42,8 +41,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Spans two commits of a consumer with the usual interval of 5 s.
 const RATE_WINDOW: Duration = Duration::from_secs(10);
 
-/// The interval at which a healthy cluster is inspected for problems that its figures do not show.
-const INSPECTION_INTERVAL: Duration = Duration::from_secs(10);
+/// The interval at which a cluster is checked while the last check has passed. Each check opens a connection to every broker.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The time after which a refused request is repeated. Each refusal is an entry in the audit log.
 const REFUSAL_KEPT: Duration = Duration::from_mins(1);
@@ -128,7 +127,7 @@ impl Sampler {
             started: Started::now(),
             monitor: Monitor::new(RATE_WINDOW),
             refusal: None,
-            inspected_at: None,
+            checked_at: None,
         };
         let (sampler, stopping) = (Arc::clone(self), web.stopping().clone());
         tokio::spawn(async move {
@@ -152,7 +151,7 @@ struct Worker {
     monitor: Monitor,
     /// When the brokers have refused to describe the cluster, and their message.
     refusal: Option<(Instant, String)>,
-    inspected_at: Option<Instant>,
+    checked_at: Option<Instant>,
 }
 
 impl Worker {
@@ -179,21 +178,22 @@ impl Worker {
         let bytes_max = TIMELINES_BYTES_MAX / RUNNING.load(Ordering::Relaxed).max(1);
         self.sampler.state().timeline.add(&self.monitor, wall_clock().get(), bytes_max);
 
-        let former = self.sampler.snapshot();
-        let mut snapshot = self.snapshot(former.problems.clone(), requests);
-        let is_healthy = snapshot.verdict().0 == Tone::Good;
-        let is_due = self.inspected_at.is_none_or(|at| clock::now() - at >= INSPECTION_INTERVAL);
-        let can_inspect = snapshot.silence.is_none() && snapshot.refusal.is_none();
-        if can_inspect && (is_due || !is_healthy) && self.sampler.was_visited_within(WATCHED) {
-            // An inspection is slow while a broker is silent, and must not delay that news.
-            if !is_healthy {
-                self.sampler.snapshot.send_replace(Arc::new(snapshot));
+        let can_check = self.monitor.silence.is_none() && self.refusal.is_none();
+        let is_recent = self.checked_at.is_some_and(|at| clock::now() - at < CHECK_INTERVAL);
+        let has_passed = self.monitor.health.as_ref().is_some_and(|health| health.passes());
+        if !can_check || !self.sampler.was_visited_within(WATCHED) {
+            // The next visitor must not get an old verdict.
+            self.monitor.health = None;
+        } else if !has_passed || !is_recent {
+            // A check is slow while a broker is silent, and must not delay that news.
+            if self.monitor.figures.show_trouble() {
+                self.publish(requests);
             }
-            let found = timeout(ROUND_MAX, problems(&self.admin)).await.ok().flatten();
-            self.inspected_at = Some(clock::now());
-            snapshot = self.snapshot(found.unwrap_or_else(|| former.problems.clone()), requests);
+            let health = Box::pin(health::survey_and_find(&self.admin)).await;
+            self.monitor.apply(RoundResult::Health(Box::new(health)));
+            self.checked_at = Some(clock::now());
         }
-        self.sampler.snapshot.send_replace(Arc::new(snapshot));
+        self.publish(requests);
         Ok(())
     }
 
@@ -214,16 +214,16 @@ impl Worker {
         result.map(|it| self.monitor.apply(it))
     }
 
-    fn snapshot(&self, problems: Problems, requests: u64) -> Snapshot {
-        let refusal = self.refusal.as_ref().map(|(_, message)| message.clone());
-        Snapshot {
+    fn publish(&self, requests: u64) {
+        let snapshot = Snapshot {
             figures: Arc::clone(&self.monitor.figures),
             silence: self.monitor.silence.clone(),
             groups_unknown: self.monitor.groups_unknown.clone(),
-            problems: if refusal.is_some() { Problems::default() } else { problems },
-            refusal,
+            health: self.monitor.health.clone(),
+            refusal: self.refusal.as_ref().map(|(_, message)| message.clone()),
             requests,
-        }
+        };
+        self.sampler.snapshot.send_replace(Arc::new(snapshot));
     }
 }
 
@@ -232,17 +232,4 @@ fn idle_pause(figures: &Figures) -> Duration {
     let of_groups = figures.groups.iter().map(|it| it.partitions.len());
     let partitions = u32::try_from(of_topics.chain(of_groups).sum::<usize>()).unwrap_or(u32::MAX);
     IDLE_PAUSE_MIN + IDLE_PAUSE_PER_PARTITION * partitions
-}
-
-/// Leaves out stray folders, for which every broker would have to list its disks.
-async fn problems(admin: &Admin) -> Option<Problems> {
-    let inspection = cluster::inspect(admin).await.ok()?;
-    let differences = inspection.differing_defaults().await;
-    let trouble = Trouble::find(&inspection.survey, inspection.voters, inspection.offline).await;
-    let cluster = &inspection.survey.cluster;
-    Some(Problems {
-        headline: trouble.headline(cluster),
-        leaderless: trouble.leaderless(),
-        warnings: [trouble.warnings(cluster), differences].concat(),
-    })
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use thalweg_operations::health::{Health, ShownProblem};
 use thalweg_operations::monitor::{Broker, Figures};
 use thalweg_operations::values::count;
 
@@ -17,18 +18,10 @@ pub(crate) struct Snapshot {
     pub(crate) groups_unknown: Vec<String>,
     /// The refusal, if this user may not describe the cluster. The figures then have only topics and groups.
     pub(super) refusal: Option<String>,
-    pub(super) problems: Problems,
+    /// The list of problems, unless it is not known.
+    pub(super) health: Option<Arc<Health>>,
     /// The number of requests for a sample that had been made when this round began.
     pub(super) requests: u64,
-}
-
-/// The problems in the words of `thalweg cluster status`.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Problems {
-    /// Set if the cluster has no majority or no controller.
-    pub(super) headline: Option<String>,
-    pub(super) leaderless: Vec<String>,
-    pub(super) warnings: Vec<String>,
 }
 
 impl Snapshot {
@@ -37,9 +30,21 @@ impl Snapshot {
         self.figures.brokers.iter().filter(|it| it.state != "gone")
     }
 
-    /// The gravest finding. A cluster is healthy only if every broker has said so.
+    /// The entries of the list of problems, the problems before the warnings.
+    pub(super) fn problems(&self) -> impl Iterator<Item = (Tone, &ShownProblem)> {
+        let problems = self.health.iter().flat_map(|health| &health.problems);
+        let warnings = self.health.iter().flat_map(|health| &health.warnings);
+        problems.map(|it| (Tone::Bad, it)).chain(warnings.map(|it| (Tone::Warn, it)))
+    }
+
+    /// The gravest entry about a topic.
+    pub(super) fn problem_of(&self, topic: &str) -> Option<(Tone, &ShownProblem)> {
+        self.problems().find(|(_, problem)| problem.afflicts(topic))
+    }
+
+    /// The gravest finding. The figures are newer than the list of problems, but only an empty list makes a cluster healthy.
     pub(super) fn verdict(&self) -> (Tone, String) {
-        let Self { figures, problems, .. } = self;
+        let figures = &self.figures;
         let have = |number: u32| if number == 1 { "has" } else { "have" };
         let unwell: Vec<_> = self.brokers().filter(|it| it.health.health != "online").collect();
         let full: Vec<_> = self.brokers().filter(|it| it.health.has_full_disk).collect();
@@ -49,7 +54,7 @@ impl Snapshot {
             (Tone::Unknown, "Your user has no right to see the health of the cluster".to_owned())
         } else if self.brokers().next().is_none() {
             (Tone::Unknown, "Waiting for the brokers".to_owned())
-        } else if problems.headline.is_some() {
+        } else if self.health.as_ref().is_some_and(|health| health.headline.is_some()) {
             (Tone::Bad, "The cluster has no working controller".to_owned())
         } else if let number @ 1.. = figures.partitions_leaderless {
             (Tone::Bad, format!("{} {} no leader", count(number, "partition"), have(number)))
@@ -70,12 +75,20 @@ impl Snapshot {
         } else if let number @ 1.. = figures.partitions_under_replicated {
             let partitions = count(number, "partition");
             (Tone::Warn, format!("{partitions} {} replicas that are not in sync", have(number)))
-        } else if !problems.warnings.is_empty() {
-            let warnings = count(problems.warnings.len(), "warning");
-            (Tone::Warn, format!("The cluster works, with {warnings}"))
         } else {
-            let activity = self.activity().map(|it| format!(", and {it}")).unwrap_or_default();
-            (Tone::Good, format!("The cluster is healthy{activity}"))
+            self.health.as_ref().map_or_else(
+                || (Tone::Unknown, "Checking the cluster".to_owned()),
+                |health| self.verdict_of(health),
+            )
+        }
+    }
+
+    fn verdict_of(&self, health: &Health) -> (Tone, String) {
+        let verdict = health.verdict().replacen("the", "The", 1);
+        match (self.problems().next(), self.activity()) {
+            (Some((tone, _)), _) => (tone, verdict),
+            (None, Some(activity)) => (Tone::Good, format!("{verdict}, and {activity}")),
+            (None, None) => (Tone::Good, verdict),
         }
     }
 

@@ -135,8 +135,8 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, topics: &[&Topic]) -> Markup {
             } }
             tbody { @for it in topics {
                 tr {
-                    td.grow { a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) } }
-                    td { (ui::topic_health(it)) }
+                    td.grow { a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) } (ui::topic_marks(it)) }
+                    td { (ui::topic_health(it, viewer.snapshot.problem_of(&it.topic))) }
                     td.num.wide { (grouped(it.partitions.len())) }
                     td.wide { (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone())))) }
                     td.num { (ui::rate(it.records_per_second)) }

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use thalweg_cluster::{
     BalanceReport, BlankBroker, ClusterCall, ClusterReply, ControllerView, DiskUsage, Endpoint,
     EntryId, Failure, Heartbeat, HeartbeatReply, LastEntry, MeasuredLoss, MetadataIndex,
-    MetadataPart, MetadataPosition, MoveProgress, MoveReason, Obstacle, RegisteredDirectory,
-    RequestId, Term, Usage, VoterId,
+    MetadataPart, MetadataPosition, MoveProgress, MoveReason, Obstacle, OwnProblem,
+    RegisteredDirectory, RequestId, Term, Usage, VoterId,
 };
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, DirectoryId, ErrorCode, PartitionIndex, TimestampMs, TopicId,
@@ -103,6 +103,7 @@ fn calls() -> Vec<ClusterCall> {
         },
         ClusterCall::MeasureLoss,
         ClusterCall::ReadClock,
+        ClusterCall::DescribeProblems,
     ]
 }
 
@@ -138,6 +139,15 @@ fn replies() -> Vec<ClusterReply> {
             list: vec![("broker-1.example:9092".to_owned(), Some(7))],
         }),
         ClusterReply::Loss(vec![MeasuredLoss { peer: BrokerId::new(3), percent: 20 }]),
+        ClusterReply::Problems(vec![OwnProblem {
+            code: "records-lost".to_owned(),
+            is_warning: false,
+            summary: "damaged".to_owned(),
+            detail: "at offset 5".to_owned(),
+            remedy: "check the disk".to_owned(),
+            partitions: vec![partition()],
+            unlisted: 7,
+        }]),
     ]
 }
 

@@ -190,3 +190,12 @@ fn group_with_copied_offsets_runs_at_the_source() {
     assert_eq!((absent.status, absent.status.severity()), (Status::AtSource, Severity::Fine));
     assert_eq!(Diagnosed::of(copied()).status, Status::SlowConsumers);
 }
+
+#[test]
+fn group_of_copiers_is_judged_by_its_commits() {
+    let mut group = Group { group: PROGRESS_GROUP.to_owned(), ..group(&[(0, 0)]) };
+    check(&group, Status::Unattended, None);
+    group.commits_per_minute = 12;
+    check(&group, Status::KeepingUp, None);
+    assert!(Diagnosed::of(group).advice().unwrap().contains("migrate status"));
+}

@@ -8,6 +8,7 @@ mod groups;
 pub mod html;
 mod listing;
 mod overview;
+mod problems;
 mod queues;
 mod records;
 mod rights;

@@ -21,7 +21,7 @@ fn overview_and_lists_show_the_cluster() {
     let group = "/groups/%3Cb%3E%2F..";
     let page = |path: &str| http.get(path).good().text();
     let overview = until_blocking("the overview has the group", || {
-        Some(page("/")).filter(|it| it.contains(group))
+        Some(page("/")).filter(|it| it.contains(group) && !it.contains("Checking the cluster"))
     });
     assert!(text(&overview, "verdict").starts_with("The cluster is healthy"), "{overview}");
     assert!(text(&overview, "groups").contains("<b>/..no members"), "{overview}");

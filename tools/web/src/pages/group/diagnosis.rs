@@ -1,6 +1,7 @@
 //! Explains the cause of a group's lag, and what helps.
 
 use maud::{Markup, html};
+use thalweg_operations::migration::PROGRESS_GROUP;
 use thalweg_operations::monitor::{Diagnosed, Findings, Followed, Group, Severity, Status};
 use thalweg_operations::values;
 
@@ -48,6 +49,7 @@ fn detail(group: &Diagnosed) -> Markup {
     let advice = || ui::prose(group.advice().unwrap_or_default());
     let is_queue = group.queue.is_some();
     match group.status {
+        Status::KeepingUp if group.group == PROGRESS_GROUP => advice(),
         Status::CaughtUp if is_queue => html! { "No record is ready, locked or delayed." },
         Status::NoMembers if is_queue => advice(),
         Status::StuckPartition if is_queue => html! {
@@ -67,9 +69,11 @@ fn detail(group: &Diagnosed) -> Markup {
         Status::NoOffsets => {
             html! { "It has no committed offset, and no member owns a partition." }
         }
-        Status::RecordsDeleted | Status::BeyondEnd | Status::FullDisk | Status::AtSource => {
-            advice()
-        }
+        Status::RecordsDeleted
+        | Status::BeyondEnd
+        | Status::FullDisk
+        | Status::AtSource
+        | Status::Unattended => advice(),
         Status::NoLeader => html! {
             "Nobody can read this partition, and its lag is not known. The "
             a href="/" { "overview" } " names the broker that is missing."

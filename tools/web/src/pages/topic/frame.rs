@@ -25,12 +25,15 @@ const TABS: [(Tab, &str, &str); 4] = [
     (Tab::Settings, "Settings", "?tab=settings"),
 ];
 
+/// The number of problems above a tab. The overview has all.
+const PROBLEMS_MAX: usize = 3;
+
 /// The whole page, with `body` below the tabs.
 pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Markup) -> Response {
     let href = links::topic(topic);
     let summary = html! {
         @if let Some(it) = viewer.snapshot.figures.topic(topic) {
-            (ui::topic_health(it))
+            (ui::topic_health(it, viewer.snapshot.problem_of(topic))) (ui::topic_marks(it))
             span.dim {
                 (values::count(it.partitions.len(), "partition")) " · "
                 (it.record_count) " · " (ui::size(it.log_bytes)) " · "
@@ -50,5 +53,14 @@ pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Markup) -
         TABS.iter().fold(page.summary(summary).actions(actions), |page, (tab, label, query)| {
             page.tab(label, &format!("{href}{query}"), *tab == current)
         });
-    viewer.page(page, body)
+    // A mirror has a notice of its own.
+    let problems = viewer.snapshot.problems();
+    let problems = problems.filter(|(_, it)| it.afflicts(topic) && !it.code.starts_with("mirror-"));
+    let body = html! {
+        div #topic-problems data-live {
+            @for (tone, problem) in problems.take(PROBLEMS_MAX) { (ui::problem(tone, problem)) }
+        }
+        (body)
+    };
+    viewer.page(page, &body)
 }

@@ -7,6 +7,7 @@ use thalweg_client::{DescribedTopic, StartAt};
 use thalweg_operations::read::{
     self, Columns, Direction, End, Gap, Page, Positions, ReadRequest, Start,
 };
+use thalweg_operations::remote::is_tiered;
 use thalweg_operations::values;
 
 use super::republish;
@@ -91,9 +92,15 @@ async fn list(
     let direction = if from.is_some() { Direction::Newer } else { Direction::Older };
     let reading = read::page(&viewer.client, &request, direction, cursor.as_ref(), NEWEST_COUNT);
     let Ok(page) = tokio::time::timeout(READ_TIMEOUT, reading).await else {
-        return Ok(Update::failed(
-            "The records did not arrive in time. Choose a partition, or reload.",
-        ));
+        let advice = match viewer.snapshot.problem_of(&topic.name) {
+            Some((_, problem)) => format!("The likely cause: {}.", problem.message),
+            None if is_tiered(topic) => {
+                "Older records come from the store: `thalweg remote status` shows whether it works."
+                    .to_owned()
+            }
+            None => "Choose a partition, or reload.".to_owned(),
+        };
+        return Ok(Update::failed(&format!("The records did not arrive in time. {advice}")));
     };
     let page = page?;
     let is_newest = from.is_none() && until.is_none() && cursor.is_none();

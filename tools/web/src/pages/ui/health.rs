@@ -1,10 +1,11 @@
-//! Shows the health of partitions, topics and groups.
+//! Shows the health of partitions, topics and groups, and entries of the list of problems.
 
 use maud::{Markup, html};
+use thalweg_operations::health::ShownProblem;
 use thalweg_operations::monitor::{Partition, Rate, Topic};
 use thalweg_operations::values;
 
-use super::parts::{Tone, badge};
+use super::parts::{Tone, badge, notice};
 use super::{links, text};
 
 /// With more partitions, a cell stands for several neighbours.
@@ -67,8 +68,29 @@ pub(crate) fn topic_tone(topic: &Topic) -> Tone {
     Health::of_topic(topic).tone()
 }
 
-pub(crate) fn topic_health(topic: &Topic) -> Markup {
+/// An entry of the list of problems, with its remedy.
+pub(crate) fn problem(tone: Tone, problem: &ShownProblem) -> Markup {
+    let remedy = html! { div.dim { "Hint: " (text::prose(&problem.remedy)) } };
+    notice(
+        tone,
+        &html! { div data-code=(problem.code) { (text::prose(&problem.message)) } (remedy) },
+    )
+}
+
+/// Marks a topic whose records come from another cluster, or go to the store.
+pub(crate) fn topic_marks(topic: &Topic) -> Markup {
+    html! {
+        @if topic.is_mirror { " " span.tag { "mirror" } }
+        @if topic.is_tiered { " " span.tag { "tiered" } }
+    }
+}
+
+/// `problem` is the gravest entry about the topic in the list of problems.
+pub(crate) fn topic_health(topic: &Topic, problem: Option<(Tone, &ShownProblem)>) -> Markup {
     let worst = Health::of_topic(topic);
+    if let Some((tone, problem)) = problem.filter(|_| worst <= Health::Moving) {
+        return badge(tone, &problem.code.replace('-', " "));
+    }
     if worst == Health::InSync {
         return badge(worst.tone(), worst.words());
     }

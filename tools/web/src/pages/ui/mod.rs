@@ -15,7 +15,7 @@ mod settings;
 mod text;
 
 pub(crate) use chart::{chart, sparkline};
-pub(crate) use health::{group_state, strip, topic_health, topic_tone};
+pub(crate) use health::{group_state, problem, strip, topic_health, topic_marks, topic_tone};
 pub(crate) use icon::{Icon, icon, logo};
 pub(crate) use layout::{Page, Section, Sidebar, document};
 pub(crate) use listing::{Listing, Paging};

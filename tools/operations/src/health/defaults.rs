@@ -4,7 +4,8 @@
 //! of the cluster names the differences. Before that version, only a client can compare brokers.
 
 use thalweg_base::config::{Defaults, Disagreement, TopicOverrides};
-use thalweg_client::{ClusterSurvey, ConfigSource, DescribedConfig, Finding};
+use thalweg_base::{Problem, ProblemKind};
+use thalweg_client::{ClusterSurvey, ConfigSource, DescribedConfig};
 
 use crate::topics::MINIMUM;
 
@@ -14,25 +15,9 @@ const REPORTED_SINCE: u16 = 5;
 /// The number of topics that are compared. A topic hides the default of each setting that it sets.
 const COMPARED_TOPICS_MAX: usize = 50;
 
-/// One message for each difference. Does not wait for brokers that have just failed.
-pub(super) async fn differing_defaults(survey: &ClusterSurvey) -> Vec<String> {
-    let cluster = &survey.cluster;
-    let mut unfenced = cluster.brokers.iter().filter(|broker| !broker.is_fenced);
-    let all_answer = cluster.is_current && !unfenced.any(|it| survey.silent.contains(&it.id));
-    let findings = if cluster.metadata_version < REPORTED_SINCE {
-        unreported_differences(survey).await
-    } else if all_answer && cluster.brokers.len() > 1 {
-        survey.check(None).await.map(|check| check.warnings).unwrap_or_default()
-    } else {
-        Vec::new()
-    };
-    let differences = findings.into_iter().filter(|finding| finding.code == Disagreement::CODE);
-    differences.map(|finding| finding.message).collect()
-}
-
 /// The differences that the check of the cluster cannot know, because the metadata version is too
 /// low. They show in the settings with which each broker describes the same topics.
-pub async fn unreported_differences(survey: &ClusterSurvey) -> Vec<Finding> {
+pub(super) async fn differences(survey: &ClusterSurvey) -> Vec<Problem> {
     let cluster = &survey.cluster;
     if cluster.metadata_version >= REPORTED_SINCE || cluster.brokers.len() <= 1 {
         return Vec::new();
@@ -42,13 +27,13 @@ pub async fn unreported_differences(survey: &ClusterSurvey) -> Vec<Finding> {
     let names: Vec<_> = names.take(COMPARED_TOPICS_MAX).collect();
     let described = survey.topic_settings(&names).await;
     let brokers = described.into_iter().map(|(broker, topics)| (broker, shown_defaults(topics)));
-    let finding = |found: Disagreement| Finding {
-        code: Disagreement::CODE.to_owned(),
-        message: format!(
+    let finding = |found: Disagreement| {
+        let message = format!(
             "{}. Below metadata version {REPORTED_SINCE} each broker uses its own value, also to \
              delete records. Make their configurations agree, or run `thalweg cluster upgrade`",
             found.difference()
-        ),
+        );
+        Problem::new(ProblemKind::DefaultsDiffer, message)
     };
     Disagreement::find(&Defaults::default(), &brokers.collect()).into_iter().map(finding).collect()
 }

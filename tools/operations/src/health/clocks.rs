@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use thalweg_base::{Problem, ProblemKind};
 use thalweg_client::{BrokerClock, BrokerId};
 
 use crate::values;
@@ -11,7 +12,7 @@ const DIFFERENCE_MAX_MS: u64 = 5_000;
 
 /// The clock with which the others are compared: the middle one, so that a single wrong clock is named even if it is the
 /// controller's. Of two clocks, the controller's.
-pub(super) fn reference(clocks: &[BrokerClock], controller: BrokerId) -> Option<BrokerClock> {
+pub(crate) fn reference(clocks: &[BrokerClock], controller: BrokerId) -> Option<BrokerClock> {
     let mut sorted = clocks.to_vec();
     sorted.sort_by_key(|clock| clock.ahead_ms);
     let of_controller = clocks.iter().find(|it| it.broker == controller && clocks.len() <= 2);
@@ -19,20 +20,21 @@ pub(super) fn reference(clocks: &[BrokerClock], controller: BrokerId) -> Option<
 }
 
 /// One warning for each clock that certainly differs from the reference.
-pub(super) fn warnings(clocks: &[BrokerClock], controller: BrokerId) -> Vec<String> {
+pub(super) fn problems(clocks: &[BrokerClock], controller: BrokerId) -> Vec<Problem> {
     let Some(reference) = reference(clocks, controller) else { return Vec::new() };
     let warn = |clock: &BrokerClock| {
         let difference = clock.ahead_ms.abs_diff(reference.ahead_ms);
         let error = clock.error_ms.unsigned_abs() + reference.error_ms.unsigned_abs();
         let direction = if clock.ahead_ms > reference.ahead_ms { "ahead of" } else { "behind" };
         (difference > DIFFERENCE_MAX_MS + error).then(|| {
-            format!(
+            let message = format!(
                 "the clock of broker {} is {} {direction} that of broker {}: retention and the check of timestamps \
-                 depend on it; synchronize the clocks",
+                 depend on it",
                 clock.broker,
                 values::age(Duration::from_millis(difference)),
                 reference.broker,
-            )
+            );
+            Problem::new(ProblemKind::ClocksDiffer, message).of_broker(clock.broker)
         })
     };
     clocks.iter().filter_map(warn).collect()
@@ -50,8 +52,8 @@ mod tests {
             error_ms,
         };
         let clocks: Vec<_> = (1..).zip(ahead_ms).map(clock).collect();
-        let warnings = warnings(&clocks, BrokerId::new(1));
-        warnings.iter().map(|it| it.split(':').next().unwrap().to_owned()).collect()
+        let warnings = problems(&clocks, BrokerId::new(1));
+        warnings.iter().map(|it| it.message.split(':').next().unwrap().to_owned()).collect()
     }
 
     #[test]

@@ -1,0 +1,151 @@
+//! Finds the problems that only this broker knows of, for the check of the cluster. Never touches a disk.
+//!
+//! The result has at most one entry of each kind, or for each log directory, so its size is bounded.
+
+use std::collections::BTreeMap;
+
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::{BrokerId, TopicPartition};
+
+use crate::api::Services;
+use crate::base::{ProblemKind, Readiness};
+use crate::cluster::{Image, OwnProblem};
+use crate::partition::{Directory, Partition, Table};
+use crate::replication::lost_replicas;
+
+pub(crate) fn own_problems(services: &Services, readiness: &Readiness) -> Vec<OwnProblem> {
+    let image = services.metadata.image();
+    let table = &services.table;
+    let me = table.me();
+    let mut problems = Vec::new();
+    // A single broker sends no heartbeats, so the metadata knows nothing of its disks.
+    if image.brokers().len() == 1 {
+        problems.extend(table.directories().iter().filter_map(|it| disk(me, it)));
+    }
+    problems.extend(offline_replicas(&image, table));
+    problems.extend(open_replicas(table));
+    problems.extend(services.registry.load_failure().map(|reason| {
+        let summary = format!("broker {me} cannot load the schema registry");
+        OwnProblem::new(ProblemKind::RegistryNotLoaded, summary, &reason)
+    }));
+    problems.extend(compaction(services));
+    problems.extend(store(services, &image));
+    problems.extend(services.auth.reloader.failure().map(|reason| {
+        let summary = format!("broker {me} cannot use a changed file");
+        OwnProblem::new(ProblemKind::ReloadFails, summary, &reason)
+    }));
+    problems.extend(parts(me, readiness));
+    problems
+}
+
+fn disk(me: BrokerId, directory: &Directory) -> Option<OwnProblem> {
+    let dir = directory.dir();
+    let (state, reason) = directory.state_in_words();
+    let path = dir.path().display();
+    let (kind, problem, detail) = if dir.is_offline() {
+        let problem = format!("has a log directory that is unusable: {path}");
+        (ProblemKind::DirectoryOffline, problem, reason.as_str())
+    } else if directory.hangs() {
+        (ProblemKind::BrokerSick, format!("is sick: the disk of {path} hangs"), "")
+    } else if dir.is_full() {
+        (ProblemKind::BrokerSick, format!("is sick: {path} is {state}"), reason.as_str())
+    } else {
+        return None;
+    };
+    Some(OwnProblem::new(kind, format!("broker {me} {problem}"), detail))
+}
+
+fn offline_replicas(image: &Image, table: &Table) -> Option<OwnProblem> {
+    let lost = lost_replicas(image, table);
+    let lost: Vec<_> = lost.map(|(topic, it)| TopicPartition::new(topic.id, it.index)).collect();
+    let reason = match table.get(*lost.first()?) {
+        Ok(partition) => partition.offline_reason().unwrap_or_default().to_owned(),
+        Err(error) => error.to_string(),
+    };
+    let noun = if lost.len() == 1 { "replica" } else { "replicas" };
+    let summary = format!("{} {noun} offline on broker {}", lost.len(), table.me());
+    Some(OwnProblem::new(ProblemKind::ReplicasOffline, summary, &reason).with_partitions(lost))
+}
+
+/// The problems of replicas whose logs are open.
+fn open_replicas(table: &Table) -> Vec<OwnProblem> {
+    let replicas = table.online();
+    let find = |kind, what: &str, is_affected: fn(&Partition) -> bool| {
+        let affected: Vec<_> = replicas.iter().filter(|it| is_affected(it)).collect();
+        let detail = first_damage(affected.first()?).unwrap_or_default();
+        let problem = OwnProblem::new(kind, format!("broker {} has {what}", table.me()), &detail);
+        Some(problem.with_partitions(affected.iter().map(|it| it.at()).collect()))
+    };
+    let found = [
+        find(
+            ProblemKind::ReplicasStopped,
+            "replicas that have stopped, because they contradict their leaders",
+            Partition::is_halted,
+        ),
+        find(
+            ProblemKind::ReplicasDamaged,
+            "damaged records that are not repaired yet",
+            Partition::needs_repair,
+        ),
+        find(
+            ProblemKind::RecordsLost,
+            "damaged records that no other replica can replace",
+            Partition::has_lost_records,
+        ),
+    ];
+    found.into_iter().flatten().collect()
+}
+
+fn first_damage(partition: &Partition) -> Option<String> {
+    let range = partition.damage().into_iter().next()?;
+    let (from, next_good) = (range.from, range.next_good);
+    Some(format!("{partition} is unreadable from offset {from} until {next_good}"))
+}
+
+fn compaction(services: &Services) -> Option<OwnProblem> {
+    let failure = |at| Some((at, services.compactor.standing(at).failure?));
+    let replicas = services.table.online().into_iter();
+    let (failed, reasons): (Vec<_>, Vec<_>) = replicas.filter_map(|it| failure(it.at())).unzip();
+    let summary = format!("broker {} cannot compact", services.table.me());
+    let problem = OwnProblem::new(ProblemKind::CompactionFails, summary, reasons.first()?);
+    Some(problem.with_partitions(failed))
+}
+
+/// The metadata already names a broker whose check of the store fails.
+fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
+    let me = services.table.me();
+    let report = services.tiering.locked();
+    let failing = || report.backlogs.iter().filter(|(_, backlog)| backlog.problem.is_some());
+    let upload_error = failing().find_map(|(_, backlog)| backlog.problem.as_ref());
+    let is_named = image.tiering().problems().contains_key(&me);
+    let mut problems = Vec::new();
+    if let Some(error) = upload_error.or(report.catalog_error.as_ref()).filter(|_| !is_named) {
+        let summary = format!("broker {me} cannot write to the store");
+        let problem = OwnProblem::new(ProblemKind::UploadsFail, summary, error);
+        problems.push(problem.with_partitions(failing().map(|(at, _)| *at).collect()));
+    }
+    if let Some(missing @ 1..) = report.sweep.as_ref().map(|(_, sweep)| sweep.missing_objects) {
+        let summary =
+            format!("the last sweep of broker {me} has missed {missing} of the store's objects");
+        problems.push(OwnProblem::new(ProblemKind::ObjectsMissing, summary, ""));
+    }
+    problems
+}
+
+/// The problems that parts of the broker have reported. The first part of each kind stands for the others.
+fn parts(me: BrokerId, readiness: &Readiness) -> Vec<OwnProblem> {
+    let mut by_kind: BTreeMap<ProblemKind, Vec<(String, String)>> = BTreeMap::new();
+    for (kind, part, reason) in readiness.listed() {
+        by_kind.entry(kind).or_default().push((part, reason));
+    }
+    let describe = |(kind, parts): (ProblemKind, Vec<(String, String)>)| {
+        let ((part, reason), others) = parts.split_first()?;
+        let state = if kind == ProblemKind::NotReady { " is not ready" } else { "" };
+        let summary = match others.len() {
+            0 => format!("broker {me}{state}: {part}"),
+            more => format!("broker {me}{state}: {part} and {more} more"),
+        };
+        Some(OwnProblem::new(kind, summary, reason))
+    };
+    by_kind.into_iter().filter_map(describe).collect()
+}

@@ -1,0 +1,80 @@
+//! The details that only `thalweg cluster status` shows: where the replicas of leaderless partitions are, and stray folders.
+
+use thalweg_client::{BrokerId, ClusterSurvey, DescribedTopic};
+
+use crate::broker_state::BrokerState;
+use crate::values;
+
+/// The number of partitions that are named. The others are counted.
+const NAMED_MAX: usize = 10;
+
+/// One line for each partition without a leader. Empty if no broker describes the topics.
+pub async fn leaderless_lines(survey: &ClusterSurvey) -> Vec<String> {
+    if survey.cluster.partitions_leaderless == 0 {
+        return Vec::new();
+    }
+    lines(&leaderless(&survey.admin.describe_topics().await.unwrap_or_default()))
+}
+
+/// Such as `events:2 (replicas on 3)`.
+fn leaderless(topics: &[DescribedTopic]) -> Vec<String> {
+    let partitions =
+        topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
+    let leaderless = partitions.filter(|(_, it)| it.leader == BrokerId::NONE);
+    let named = leaderless.map(|(topic, it)| {
+        let replicas: Vec<String> = it.replicas.iter().map(ToString::to_string).collect();
+        format!("{}:{} (replicas on {})", topic.name, it.partition, replicas.join(", "))
+    });
+    named.collect()
+}
+
+fn lines(leaderless: &[String]) -> Vec<String> {
+    let named = leaderless.iter().take(NAMED_MAX);
+    let mut lines: Vec<String> = named.map(|it| format!("  without a leader: {it}")).collect();
+    if let Some(more @ 1..) = leaderless.len().checked_sub(NAMED_MAX) {
+        lines.push(format!("  and {more} more: `thalweg topic describe TOPIC` shows them"));
+    }
+    lines
+}
+
+/// Counts the folders that the metadata does not know. Every broker lists its log directories for that.
+pub async fn stray_note(survey: &ClusterSurvey) -> Option<String> {
+    // A disk of a sick broker may hang.
+    let is_sick = |broker| matches!(BrokerState::of(broker, true), BrokerState::Sick(_));
+    if survey.cluster.brokers.iter().any(is_sick) {
+        return None;
+    }
+    let found = survey.admin.stray_replicas().await.ok()?;
+    let sizes = found.into_iter().filter_map(|(_, strays)| strays).flatten().map(|it| it.bytes);
+    describe_strays(&sizes.collect::<Vec<_>>())
+}
+
+fn describe_strays(sizes: &[u64]) -> Option<String> {
+    (!sizes.is_empty()).then(|| {
+        format!(
+            "{} of unknown partitions set aside, {}: `thalweg cluster stray` shows them",
+            values::count(sizes.len(), "folder"),
+            values::size(sizes.iter().sum()),
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leaderless_partitions_are_named_up_to_a_limit() {
+        let lines = |count| lines(&(0..count).map(|it| format!("t{it}")).collect::<Vec<_>>());
+        assert_eq!(lines(1), ["  without a leader: t0"]);
+        assert_eq!(lines(10).len(), 10);
+        assert!(lines(12)[10].contains("and 2 more"), "{:?}", lines(12));
+    }
+
+    #[test]
+    fn stray_folders_are_told() {
+        assert_eq!(describe_strays(&[]), None);
+        let note = describe_strays(&[1024, 1024]).unwrap();
+        assert!(note.starts_with("2 folders of unknown partitions"), "{note}");
+    }
+}

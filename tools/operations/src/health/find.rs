@@ -1,0 +1,134 @@
+//! Collects the list of problems: the brokers' check first, so that its entries keep their places, and then the client's view.
+
+use std::time::Duration;
+
+use thalweg_base::{Problem, ProblemKind};
+use thalweg_client::{Admin, AdminError, BrokerId, CallError, ClusterProblem, ClusterSurvey};
+use tokio::time::timeout;
+
+use super::list::Health;
+use super::{clocks, defaults, headline, mirrors, voters};
+use crate::broker_state::BrokerState;
+
+/// The brokers' check takes up to 4 s, and may first wait for other checks.
+const CHECK_MAX: Duration = Duration::from_secs(10);
+
+/// The time for each of the client's own questions.
+const QUESTION_MAX: Duration = Duration::from_secs(3);
+
+/// Like [`find`], for a caller without a survey.
+pub async fn survey_and_find(admin: &Admin) -> Health {
+    match admin.survey().await {
+        Ok(survey) => Box::pin(find(&survey)).await,
+        Err(error) => Health::from_iter([not_checked(&error.to_string())]),
+    }
+}
+
+/// All problems of the cluster. Never fails: a question without an answer is an entry.
+pub async fn find(survey: &ClusterSurvey) -> Health {
+    let (checked, attendance, differences, obstacles) = tokio::join!(
+        timeout(CHECK_MAX, survey.problems(None)),
+        ask("the voters", voters::attendance(survey)),
+        ask("the defaults", async { Ok::<_, String>(defaults::differences(survey).await) }),
+        ask("the balancer", obstacles(survey)),
+    );
+    let mut problems = Vec::new();
+    let mut is_unsupported = false;
+    match checked {
+        Ok(Ok(checked)) => {
+            problems.extend(checked.problems.into_iter().map(completed));
+            let of_mirrors = ask("the mirrors", mirrors::problems(survey, checked.mirrors)).await;
+            problems.extend(entries(of_mirrors));
+        }
+        Ok(Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. })) => {
+            is_unsupported = true;
+            let message = "no broker that answers runs a release that can check the cluster";
+            let problem = Problem::new(ProblemKind::PartlyChecked, message);
+            problems.push(problem.with_remedy("upgrade the brokers"));
+        }
+        Ok(Err(error)) => problems.push(not_checked(&error.to_string())),
+        Err(_) => problems.push(not_checked(&format!("no answer within {CHECK_MAX:?}"))),
+    }
+    for state in broker_states(survey) {
+        if let Some(new) = replace(&mut problems, state) {
+            problems.push(new);
+        }
+    }
+    problems.extend(entries(differences));
+    problems.extend(clocks::problems(&survey.clocks, survey.cluster.controller));
+    problems.extend(entries(obstacles));
+    let headline = headline::headline(&survey.cluster, &survey.silent, attendance.as_ref().ok());
+    problems.extend(attendance.map_or_else(Some, |it| voters::problem(&it)));
+    Health { headline, is_unsupported, ..Health::from_iter(problems) }
+}
+
+/// The reasons why a broker may not be stopped now, and the consequences of its stop. Other problems do not count.
+pub async fn before_stop(survey: &ClusterSurvey, stop: BrokerId) -> Result<Health, AdminError> {
+    let checked = survey.problems(Some(stop)).await?;
+    let mut problems: Vec<_> = checked.problems.into_iter().map(completed).collect();
+    for state in broker_states(survey) {
+        replace(&mut problems, state);
+    }
+    Ok(Health::from_iter(problems))
+}
+
+/// Returns the answer, or the entry which says that `subject` was not checked.
+async fn ask<T>(
+    subject: &str,
+    question: impl Future<Output = Result<T, impl ToString>>,
+) -> Result<T, Problem> {
+    let reason = match timeout(QUESTION_MAX, question).await {
+        Ok(Ok(answer)) => return Ok(answer),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => format!("no answer within {QUESTION_MAX:?}"),
+    };
+    Err(Problem::new(ProblemKind::PartlyChecked, format!("cannot check {subject}: {reason}")))
+}
+
+fn entries(answer: Result<Vec<Problem>, Problem>) -> Vec<Problem> {
+    answer.unwrap_or_else(|unanswered| vec![unanswered])
+}
+
+fn not_checked(reason: &str) -> Problem {
+    Problem::new(ProblemKind::NotChecked, format!("no broker has checked the cluster: {reason}"))
+}
+
+/// Adds the remedy and the broker, which older brokers do not report.
+fn completed(reported: ClusterProblem) -> Problem {
+    let ClusterProblem { code, is_warning, broker, message, remedy, topics, .. } = reported;
+    let Some(remedy) = remedy else {
+        let remedy = ProblemKind::from_code(&code).map(ProblemKind::remedy).unwrap_or_default();
+        let named = message.strip_prefix("broker ").and_then(|rest| rest.split(' ').next());
+        let named = named.and_then(|number| number.parse().ok()).map(BrokerId::new);
+        let problem = Problem { code, is_warning, broker, message, remedy: remedy.into(), topics };
+        return named.into_iter().fold(problem, Problem::of_broker);
+    };
+    Problem { code, is_warning, broker, message, remedy, topics }
+}
+
+/// The brokers' own words tell a full disk from a disk that hangs, and a fenced broker from one that is down.
+fn broker_states(survey: &ClusterSurvey) -> Vec<Problem> {
+    let brokers = survey.cluster.brokers.iter();
+    brokers
+        .filter_map(|it| BrokerState::of(it, !survey.silent.contains(&it.id)).problem(it))
+        .collect()
+}
+
+/// Replaces the entry of the same kind and broker. Returns `better` if there is none.
+fn replace(problems: &mut [Problem], better: Problem) -> Option<Problem> {
+    let is_same = |it: &&mut Problem| it.code == better.code && it.broker == better.broker;
+    let Some(known) = problems.iter_mut().find(is_same) else { return Some(better) };
+    *known = better;
+    None
+}
+
+/// The obstacles that keep the balancer from repairing the cluster. Without a controller it does not run.
+async fn obstacles(survey: &ClusterSurvey) -> Result<Vec<Problem>, AdminError> {
+    if !survey.cluster.is_current || survey.cluster.brokers.len() <= 1 {
+        return Ok(Vec::new());
+    }
+    let balancer = survey.admin.describe_moves().await?.balancer;
+    let obstacles = balancer.into_iter().flat_map(|balancer| balancer.obstacles);
+    let urgent = obstacles.filter(|obstacle| obstacle.is_urgent);
+    Ok(urgent.map(|it| Problem::new(ProblemKind::BalancerBlocked, it.message)).collect())
+}

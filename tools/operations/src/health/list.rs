@@ -1,0 +1,108 @@
+//! The list of problems, and the verdict that follows from it.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_base::{Problem, ProblemKind};
+use thalweg_client::BrokerId;
+
+use crate::values;
+
+/// All that is wrong with a cluster.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+pub struct Health {
+    /// The reasons why `thalweg cluster check` fails.
+    pub problems: Vec<ShownProblem>,
+    /// Flaws that do not fail the check.
+    pub warnings: Vec<ShownProblem>,
+    /// Says that the states of brokers and partitions are old, because no controller can change them.
+    #[serde(skip)]
+    pub headline: Option<String>,
+    /// Whether no broker that answers runs a release that can check the cluster.
+    #[serde(skip)]
+    pub is_unsupported: bool,
+}
+
+/// Something that an operator should solve or know of.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct ShownProblem {
+    /// The kind, such as `broker-down`. Later releases may add kinds.
+    pub code: String,
+    pub message: String,
+    pub remedy: String,
+    /// The broker that has the problem, unless it concerns several.
+    pub broker: Option<i32>,
+    /// Up to 1,000 of the affected topics that the user may describe.
+    pub topics: Vec<String>,
+}
+
+impl Health {
+    /// Whether the check passes. There may be warnings.
+    pub const fn passes(&self) -> bool {
+        self.problems.is_empty()
+    }
+
+    pub const fn is_healthy(&self) -> bool {
+        self.problems.is_empty() && self.warnings.is_empty()
+    }
+
+    /// The verdict as a sentence, without a capital or a full stop.
+    pub fn verdict(&self) -> String {
+        if self.is_healthy() {
+            "the cluster is healthy".to_owned()
+        } else if self.passes() {
+            format!("the cluster works, with {}", values::count(self.warnings.len(), "warning"))
+        } else {
+            "the cluster is not healthy".to_owned()
+        }
+    }
+
+    /// The text of each problem and then of each warning, with the remedy on a second line.
+    pub fn texts(&self) -> impl Iterator<Item = String> {
+        let problems = self.problems.iter().map(|problem| format!("problem: {problem}"));
+        problems.chain(self.warnings.iter().map(|warning| format!("warning: {warning}")))
+    }
+
+    /// The messages of all warnings of one kind.
+    pub fn messages(&self, kind: ProblemKind) -> Vec<String> {
+        let of_kind = self.warnings.iter().filter(|warning| warning.is(kind));
+        of_kind.map(|warning| warning.message.clone()).collect()
+    }
+}
+
+impl FromIterator<Problem> for Health {
+    fn from_iter<T: IntoIterator<Item = Problem>>(problems: T) -> Self {
+        let mut health = Self::default();
+        for problem in problems {
+            let list = if problem.is_warning { &mut health.warnings } else { &mut health.problems };
+            list.push(problem.into());
+        }
+        health
+    }
+}
+
+impl ShownProblem {
+    pub fn is(&self, kind: ProblemKind) -> bool {
+        self.code == kind.code()
+    }
+
+    /// Whether something is wrong with the topic now. A topic that only has few replicas works as it should.
+    pub fn afflicts(&self, topic: &str) -> bool {
+        let is_advice =
+            self.is(ProblemKind::SingleReplica) || self.is(ProblemKind::MissingReplicas);
+        !is_advice && self.topics.iter().any(|name| name == topic)
+    }
+}
+
+impl From<Problem> for ShownProblem {
+    fn from(Problem { code, broker, message, remedy, topics, .. }: Problem) -> Self {
+        Self { code, message, remedy, broker: broker.map(BrokerId::get), topics }
+    }
+}
+
+impl fmt::Display for ShownProblem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}\n  hint: {}", self.message, self.remedy)
+    }
+}

@@ -1,0 +1,17 @@
+//! Answers whether the cluster is healthy, for `cluster check`, `cluster status`, `top`, the HTTP API and the console.
+//!
+//! One broker checks the metadata, and asks all brokers for their own problems. `find` adds what only a client can see:
+//! brokers that do not answer it, their clocks, and the reports of copiers. The kinds of problems are a table in
+//! `thalweg_base`. Whatever cannot be checked is an entry, too.
+
+pub(crate) mod clocks;
+mod defaults;
+mod find;
+mod headline;
+mod list;
+mod mirrors;
+mod voters;
+
+pub use find::{before_stop, find, survey_and_find};
+pub use list::{Health, ShownProblem};
+pub use voters::attendance;

@@ -1,0 +1,91 @@
+//! The kinds in the list of problems match the alerts and the manual, in both directions.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use thalweg_broker::base::ProblemKind;
+
+use crate::project;
+use crate::queries::of_alerts;
+
+/// The kinds that no alert can show, by reason.
+const WITHOUT_ALERT: &[(&str, &[ProblemKind])] = &[
+    (
+        "about the check itself",
+        &[ProblemKind::NotChecked, ProblemKind::PartlyChecked, ProblemKind::UnknownBroker],
+    ),
+    (
+        "about a stop that has not happened",
+        &[
+            ProblemKind::LastIntactCopy,
+            ProblemKind::NoSpareReplica,
+            ProblemKind::SingleVoter,
+            ProblemKind::Starting,
+        ],
+    ),
+    ("a choice of the operator", &[ProblemKind::SingleReplica]),
+];
+
+/// The alerts that have no entry, by reason.
+const WITHOUT_ENTRY: &[(&str, &str)] = &[
+    (
+        "a rate, a trend or a past event, which needs the history that Prometheus keeps",
+        "Restarts DiskFillsSoon ProduceSlow SyncSlow Errors ConnectionsRefused MalformedRequests MovesStuck IsrUnstable \
+         UncleanElection LoginsFailing TokenKeysStale AuditIncomplete",
+    ),
+    (
+        "a limit that is near, while everything still works",
+        "DiskLow ConnectionsNearLimit OpenFilesNearLimit CertificateExpires GroupSeriesLeftOut",
+    ),
+    (
+        "the trouble of an application, which the diagnosis of its group shows",
+        "GroupStuck GroupLagGrows GroupAbandoned GroupMissedRecords GroupBeyondEnd QueueLostRecords DeadLettersFail \
+         TransactionHoldsReaders",
+    ),
+    ("known only to the copier's process", "MirrorGroupsBehind WritesAtOldSource"),
+];
+
+#[test]
+fn every_kind_of_problem_has_an_alert() {
+    let alerts: BTreeSet<_> = of_alerts().into_iter().map(|(name, _)| name).collect();
+    for kind in ProblemKind::ALL {
+        let is_exempt = WITHOUT_ALERT.iter().any(|(_, kinds)| kinds.contains(kind));
+        assert_eq!(kind.alerts().is_empty(), is_exempt, "{kind:?} needs an alert, or a reason");
+        for alert in kind.alerts() {
+            assert!(alerts.contains(*alert), "{kind:?} names {alert}, which does not exist");
+        }
+    }
+}
+
+#[test]
+fn every_alert_has_a_kind_of_problem() {
+    let is_listed = |alert: &str| ProblemKind::ALL.iter().any(|it| it.alerts().contains(&alert));
+    let alerts = of_alerts().into_iter().map(|(name, _)| name);
+    let unlisted: BTreeSet<_> = alerts.filter(|alert| !is_listed(alert)).collect();
+    let exempt = WITHOUT_ENTRY.iter().flat_map(|(_, names)| names.split_whitespace());
+    let exempt: BTreeSet<_> = exempt.map(|name| format!("Thalweg{name}")).collect();
+    let wrong: Vec<_> = unlisted.symmetric_difference(&exempt).collect();
+    assert!(wrong.is_empty(), "each of {wrong:?} needs either a kind of problem or a reason");
+}
+
+#[test]
+fn every_kind_of_problem_is_in_its_table_of_the_manual() {
+    let page = fs::read_to_string(project().join("docs/operating/checking.md")).unwrap();
+    let (_, tables) = page.split_once("| code | problem |").unwrap();
+    let (problems, warnings) = tables.split_once("| code | warning |").unwrap();
+    for (table, is_warning) in [(problems, false), (warnings, true)] {
+        let cells = table.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next());
+        let codes = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
+        let kinds = ProblemKind::ALL.iter().filter(|kind| kind.is_warning() == is_warning);
+        let mut declared: Vec<_> = kinds.map(|kind| kind.code()).collect();
+        let mut documented: Vec<_> = codes.collect();
+        declared.sort_unstable();
+        documented.sort_unstable();
+        assert_eq!(documented, declared);
+    }
+}
+
+#[test]
+fn every_kind_of_problem_has_a_remedy() {
+    assert!(ProblemKind::ALL.iter().all(|kind| !kind.remedy().is_empty()));
+}
