@@ -14,8 +14,8 @@ use tokio::sync::Notify;
 
 use self::file::ClockFile;
 use crate::base::{
-    CLOCK_DIFFERENCE_MAX, Clock, ExpiryPause, GuardedClock, Monotonic, PeerTime, Readiness,
-    run_blocking,
+    CLOCK_DIFFERENCE_MAX, Clock, ExpiryPause, GuardedClock, Monotonic, PeerTime, ProblemKind,
+    Readiness, run_blocking,
 };
 use crate::cluster::{ControllerService, read_clocks};
 use crate::metrics::HealthMetrics;
@@ -156,7 +156,7 @@ impl ClockWatch {
         if is_news {
             tracing::warn!("{problem}; {}", remedy(pause, *broker));
         }
-        readiness.limited(CLOCK, problem);
+        readiness.report(CLOCK, ProblemKind::ExpiryPaused, problem);
     }
 }
 

@@ -168,6 +168,12 @@ async fn status_names_a_clock_that_differs() {
     assert!(!status.contains("clock"), "{status}");
     cluster.shim(0).shift_clock(-630);
     promptly(&cluster, 0, &["cluster", "status"], "the clock of broker 1 is 10 min behind").await;
+    until("the check fails for the clock", || {
+        let checked = cluster.run(&["cluster", "check", "--output", "json"]).json();
+        checked["problems"][0]["code"] == "expiry-paused" && checked["problems"][0]["broker"] == 1
+    })
+    .await;
+    cluster.run(&["cluster", "check", "--stop", "2", "--wait", "--timeout", "1m"]).good();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

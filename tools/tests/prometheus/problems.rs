@@ -35,7 +35,7 @@ const WITHOUT_ENTRY: &[(&str, &str)] = &[
     ),
     (
         "a limit that is near, while everything still works",
-        "DiskLow ConnectionsNearLimit OpenFilesNearLimit CertificateExpires GroupSeriesLeftOut",
+        "DiskLow ConnectionsNearLimit CertificateExpires GroupSeriesLeftOut",
     ),
     (
         "the trouble of an application, which the diagnosis of its group shows",

@@ -53,6 +53,8 @@ kinds! {
         "`thalweg cluster voters` names the missing voter; start it";
     VoterRebuilding = "voter-rebuilding", Problem, ["ThalwegNotReady"],
         "wait; `thalweg cluster voters` shows when it has its vote again";
+    MetadataLost = "metadata-lost", Problem, ["ThalwegMetadataLost"],
+        "check the topics, settings, users and ACLs before you let the broker delete records again";
     DefaultsDiffer = "defaults-differ", Warning, ["ThalwegDefaultsDiffer"],
         "`thalweg cluster broker NUMBER` shows the settings of a broker";
 
@@ -75,6 +77,11 @@ kinds! {
     DirectoryOffline = "directory-offline", Problem, ["ThalwegDirectoryOffline", "ThalwegSyncFailed"],
         "bring the disk back and restart the broker; if the disk is lost, `thalweg cluster rebuild BROKER` copies its \
          replicas again";
+    DescriptorsExhausted = "descriptors-exhausted", Problem, ["ThalwegOpenFilesNearLimit"],
+        "close idle connections, or raise the limit of open files; the broker continues by itself";
+    ExpiryPaused = "expiry-paused", Problem, ["ThalwegExpiryPaused"],
+        "correct the clock, for example with NTP; if it is right and no other broker can confirm that, run \
+         `thalweg cluster resume-expiry BROKER`";
     ReloadFails = "reload-fails", Warning, ["ThalwegReloadFailing"],
         "the broker keeps the earlier content; correct the file before its next restart";
     ClocksDiffer = "clocks-differ", Warning, ["ThalwegClocksDiffer"],

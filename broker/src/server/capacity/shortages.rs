@@ -14,7 +14,7 @@ use thalweg_storage::fs::{Resource, Waiter};
 use tokio_util::sync::CancellationToken;
 
 use super::log_rate_limiter::LogRateLimiter;
-use crate::base::{Clock, Readiness, block_here};
+use crate::base::{Clock, ProblemKind, Readiness, block_here};
 
 /// The part of the readiness.
 const PART: &str = "open files";
@@ -85,7 +85,8 @@ impl Waiter for ShortageWaiter {
     fn wait(&self, resource: Resource, path: &Path, retry: &mut dyn FnMut() -> bool) {
         let reporting = self.reporting.locked();
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        self.readiness.limited(PART, format!("file operations wait: {resource}"));
+        let problem = format!("file operations wait: {resource}");
+        self.readiness.report(PART, ProblemKind::DescriptorsExhausted, problem);
         drop(reporting);
         block_here(|| self.repeat(resource, path, retry));
         let _reporting = self.reporting.locked();

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use thalweg_storage::{LOST_METADATA_FILE, LogDir, OpenDirError, SyncedMetadata};
 
 use super::listening::Listening;
+use crate::base::ProblemKind;
 use crate::cluster::{Image, MetadataIndex, StartRole};
 
 /// The part of the readiness.
@@ -66,5 +67,5 @@ pub(super) fn report_loss(directories: &[Arc<LogDir>], listening: &Listening) {
     );
     tracing::error!("{problem}");
     listening.metrics.broker.metadata_lost.set(1);
-    listening.readiness.limited(PART, problem);
+    listening.readiness.report(PART, ProblemKind::MetadataLost, problem);
 }
