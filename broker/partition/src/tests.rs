@@ -1,6 +1,6 @@
 //! Tests two replicas of one partition step by step: the parts that locks and the log add to the pure replica.
 
-mod clocks;
+mod clock_defects;
 mod find;
 mod flips;
 mod follower_reads;

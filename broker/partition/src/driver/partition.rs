@@ -308,7 +308,7 @@ impl Partition {
     /// Rolls and deletes segments by age and size. Returns the number of deleted segments.
     pub fn clean(&self, clock: &dyn Clock) -> Result<usize, PartitionError> {
         // Before the lock, because it may read a whole segment.
-        self.reader.examine_future_times(clock.stamp());
+        self.reader.examine_future_times(clock.stamp(), self.settings().log.timestamp_type);
         let mut guard = self.lock_log()?;
         let log = self.open(&mut guard)?;
         let now = prepare_expiry(log, clock);

@@ -4,9 +4,14 @@
 use std::sync::atomic::Ordering;
 
 use thalweg_protocol::TimestampMs;
+use thalweg_protocol::batch::TimestampType;
 
 use super::log::Log;
 use crate::read::LogReader;
+
+/// Timestamps that are ahead by less are usual, and not worth a walk through their segment.
+const PRODUCER_AHEAD_MS_MAX: i64 = 60 * 60 * 1000;
+const LEADER_AHEAD_MS_MAX: i64 = 5_000;
 
 impl Log {
     /// Lowers the times of appends to `now`, which must come from a trusted clock and be read after the last append.
@@ -22,12 +27,16 @@ impl Log {
 }
 
 impl LogReader {
-    /// Finds the timestamps far after `now` that no producer has given; they no longer count for the age of their segments.
+    /// Finds the timestamps after `now` that no producer has given; they no longer count for the age of their segments.
     /// May block on the disk.
-    pub fn examine_future_times(&self, now: TimestampMs) {
+    pub fn examine_future_times(&self, now: TimestampMs, timestamp_type: TimestampType) {
+        let limit = now.plus(match timestamp_type {
+            TimestampType::CreateTime => PRODUCER_AHEAD_MS_MAX,
+            TimestampType::LogAppendTime => LEADER_AHEAD_MS_MAX,
+        });
         for segment in self.shared.segments.load_full().as_slice() {
             // After an error the segment keeps its age. Reads and the scrub report the cause.
-            drop(segment.examine_future_times(now));
+            drop(segment.examine_future_times(limit));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The largest timestamp that a producer has given to a record of a segment.
 //!
 //! Markers and batches with `LogAppendTime` have the time of a broker's clock instead. If that clock was ahead, they would
-//! keep their segment from expiring. So a segment with a timestamp far in the future is walked once, to tell the two apart.
+//! keep their segment from expiring. So a segment with a timestamp in the future is walked once, to tell the two apart.
 
 use std::io;
 use std::sync::Mutex;
@@ -12,9 +12,6 @@ use thalweg_protocol::{Offset, TimestampMs};
 
 use super::segment::Segment;
 use super::walk::{Walk, WalkStep};
-
-/// Producers' clocks are often ahead by less, and such a timestamp soon lies in the past.
-const FAR_AHEAD_MS: i64 = 60 * 60 * 1000;
 
 /// The result of walking the beginning of a segment.
 #[derive(Clone, Copy, Debug)]
@@ -34,14 +31,14 @@ impl Segment {
         walked.map_or_else(|| self.newest(), |walked| walked.newest_given)
     }
 
-    /// Walks the batches that were not walked yet, if a timestamp lies far after `now`. May block on the disk.
-    pub(crate) fn examine_future_times(&self, now: TimestampMs) -> io::Result<()> {
+    /// Walks the batches that were not walked yet, if a timestamp lies after `limit`. May block on the disk.
+    pub(crate) fn examine_future_times(&self, limit: TimestampMs) -> io::Result<()> {
         let known = *self.given_times.0.locked();
         let next_offset = self.base_offset();
         let first = Walked { position: 0, next_offset, newest_given: TimestampMs::NONE };
         let mut walked = known.unwrap_or(first);
         let end = self.visible();
-        if self.newest() <= now.plus(FAR_AHEAD_MS) || walked.position >= end {
+        if self.newest() <= limit || walked.position >= end {
             return Ok(());
         }
         let file = self.file_to_read()?;

@@ -3,11 +3,11 @@
 //!
 //! | invariant | checked for |
 //! |---|---|
-//! | No record is deleted by age before it has been in the log for `retention.ms` of true time. | tiered topics in all histories; the topics of `scripted` |
-//! | Once the clocks are right, every record expires. | `scripted` |
+//! | No record is deleted by age before it has been in the log for `retention.ms` of true time. | tiered topics in all histories; the topics of `defects` |
+//! | Once the clocks are right, every record expires. | `defects` |
 
 mod checks;
-mod scripted;
+mod defects;
 mod watch;
 
 pub use checks::TrueAges;

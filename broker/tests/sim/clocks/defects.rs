@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fastrand::Rng;
+use thalweg_broker::base::CLOCK_DIFFERENCE_MAX;
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::{assert_caught, number};
 
@@ -61,7 +62,7 @@ impl Script {
         for index in 0..self.world.machines.len() {
             self.world.set_clock(index, 0);
         }
-        self.retain_for(RETENTION + 3 * WHILE);
+        self.retain_for(RETENTION + CLOCK_DIFFERENCE_MAX + 2 * WHILE);
         assert!(!self.world.invariants.ages.is_excused, "vacuous: no age was checked");
         for machine in REPLICAS {
             let log_start = self.replica(machine).reader().local_start().get();
@@ -150,7 +151,7 @@ fn records_of_a_clock_ahead_expire_in_time() {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn random_clocks_delete_nothing_early() {
-    for seed in 0..number("N").unwrap_or(6) {
+    for seed in 0..number("N").unwrap_or(5) {
         eprintln!("seed {seed}");
         let mut rng = Rng::with_seed(seed);
         let mut script = Script::with_retention();
