@@ -10,8 +10,8 @@ use thalweg_foundation::MutexExt;
 use thalweg_protocol::batch::TimestampType;
 use thalweg_protocol::{Offset, TimestampMs};
 
-use super::segment::Segment;
 use super::walk::{Walk, WalkStep};
+use crate::fs::File;
 
 /// The result of walking the beginning of a segment.
 #[derive(Clone, Copy, Debug)]
@@ -24,26 +24,18 @@ struct Walked {
 #[derive(Debug, Default)]
 pub(super) struct GivenTimes(Mutex<Option<Walked>>);
 
-impl Segment {
-    /// The largest timestamp that counts for the segment's age.
-    pub(crate) fn newest_given(&self) -> TimestampMs {
-        let walked = self.given_times.0.locked().filter(|it| it.position == self.visible());
-        walked.map_or_else(|| self.newest(), |walked| walked.newest_given)
+impl GivenTimes {
+    /// The largest given timestamp, if exactly the first `bytes` of the segment were walked.
+    pub(super) fn newest(&self, bytes: u64) -> Option<TimestampMs> {
+        self.0.locked().filter(|walked| walked.position == bytes).map(|walked| walked.newest_given)
     }
 
-    /// Walks the batches that were not walked yet, if a timestamp lies after `limit`. May block on the disk.
-    pub(crate) fn examine_future_times(&self, limit: TimestampMs) -> io::Result<()> {
-        let known = *self.given_times.0.locked();
-        let next_offset = self.base_offset();
-        let first = Walked { position: 0, next_offset, newest_given: TimestampMs::NONE };
-        let mut walked = known.unwrap_or(first);
-        let end = self.visible();
-        if self.newest() <= limit || walked.position >= end {
-            return Ok(());
-        }
-        let file = self.file_to_read()?;
-        let mut walk = Walk::new(&*file, walked.position, end, walked.next_offset).at_any();
-        // A walk that ends at damage leaves the segment with its largest timestamp.
+    /// Walks the batches below `end` that were not walked yet. Stops at damage, and then finds no result.
+    pub(super) fn walk(&self, file: &dyn File, base_offset: Offset, end: u64) -> io::Result<()> {
+        let first =
+            Walked { position: 0, next_offset: base_offset, newest_given: TimestampMs::NONE };
+        let mut walked = self.0.locked().unwrap_or(first);
+        let mut walk = Walk::new(file, walked.position, end, walked.next_offset).at_any();
         while let WalkStep::Batch(found) = walk.step()? {
             let attributes = found.header.attributes;
             if !attributes.is_control() && attributes.timestamp_type() == TimestampType::CreateTime
@@ -53,7 +45,7 @@ impl Segment {
             walked.position = found.end();
             walked.next_offset = found.header.next_offset();
         }
-        *self.given_times.0.locked() = Some(walked);
+        *self.0.locked() = Some(walked);
         Ok(())
     }
 }

@@ -74,7 +74,7 @@ pub(crate) struct Segment {
     newest: AtomicI64,
     /// The time of the last append, by the broker's clock.
     last_append: AtomicI64,
-    pub(super) given_times: GivenTimes,
+    given_times: GivenTimes,
     offsets: RwLock<Sparse<OffsetEntry>>,
     times: RwLock<Sparse<TimeEntry>>,
     checksums: ChecksumList,
@@ -392,6 +392,20 @@ impl Segment {
     /// The largest timestamp; [`TimestampMs::NONE`] without any.
     pub(crate) fn newest(&self) -> TimestampMs {
         TimestampMs::new(self.newest.load(Ordering::Acquire))
+    }
+
+    /// The largest timestamp that counts for the segment's age.
+    pub(crate) fn newest_given(&self) -> TimestampMs {
+        self.given_times.newest(self.visible()).unwrap_or_else(|| self.newest())
+    }
+
+    /// Finds the largest given timestamp, if any timestamp lies after `limit`. May block on the disk.
+    pub(crate) fn examine_future_times(&self, limit: TimestampMs) -> io::Result<()> {
+        let end = self.visible();
+        if self.newest() <= limit || self.given_times.newest(end).is_some() {
+            return Ok(());
+        }
+        self.given_times.walk(&*self.file_to_read()?, self.base_offset, end)
     }
 
     /// The time of the last append, by the broker's clock; [`TimestampMs::NONE`] if unknown.
