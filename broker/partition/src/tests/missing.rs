@@ -154,7 +154,7 @@ fn emptied_follower_with_an_outdated_epoch_continues() {
     follower.catch_up(&leader);
     follower.roll();
     let deleted =
-        &mut |log: &mut thalweg_storage::Log| drop(log.delete_below(Offset::new(2)).unwrap());
+        &mut |log: &mut thalweg_storage::Log| _ = log.delete_below(Offset::new(2)).unwrap();
     assert!(follower.partition.with_log(deleted));
     let mut files = follower.copy_folder();
     files.iter_mut().find(|(path, _)| path.ends_with(EPOCH_FILE)).unwrap().1 =

@@ -15,6 +15,7 @@
 //! batches that are on stable storage; it is removed durably before other batches take their place.
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -148,6 +149,24 @@ impl ChecksumList {
             self.forget_unsaved(last.next_offset());
         }
         Ok(listed_end)
+    }
+
+    /// Ends the list durably with an entry that contradicts every batch at `offsets`. Entries that
+    /// are still in memory become a gap.
+    pub(crate) fn disown(&self, offsets: &Range<Offset>) -> io::Result<()> {
+        let _writing = self.writing.locked();
+        let Some(path) = self.path().filter(|_| !offsets.is_empty()) else { return Ok(()) };
+        self.change(|state| state.unsaved.clear());
+        let file = self.open()?.map_or_else(|| self.fs.create(&path), Ok)?;
+        let kept = self.last_below(&*file, file.length()?, offsets.start);
+        let kept_bytes = kept.map_or(0, |(bytes, _)| bytes);
+        let last_offset = offsets.end.plus(-1);
+        let mut entry = Vec::new();
+        self.format
+            .encode(&ListedBatch { base_offset: offsets.start, last_offset, crc: 0 }, &mut entry);
+        file.set_length(kept_bytes)?;
+        file.write_at(kept_bytes, &[&entry])?;
+        file.sync()
     }
 
     /// The last valid entry below `end`, and the length of the file up to it.

@@ -4,6 +4,7 @@
 //! segment seals it there and continues in a new segment. The next start removes the rest of the sealed file.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -17,10 +18,9 @@ use crate::fs::is_full;
 use crate::log_dir::LoweredPoints;
 use crate::producer::{AfterTruncation, ProducerTable};
 use crate::segment::{AbortedIndex, PartitionDir, Segment, Segments};
-use crate::state::{CompactionProgress, EpochTable, FileKind};
+use crate::state::{CompactionProgress, EpochTable, FileKind, ResetMark};
 
-/// An empty file: a truncation was interrupted. The names in the folder may not be on stable storage, and neither the mark
-/// of the log start nor the epochs may match the segments.
+/// An empty file: the names in the folder may not be on stable storage, because a truncation was interrupted.
 pub(crate) const TRUNCATION_FILE: &str = "truncation.tmp";
 
 /// One log while it is truncated.
@@ -71,9 +71,13 @@ impl<'a> OngoingTruncation<'a> {
             None => progress.truncated(log.log_end(), end),
         };
         log.change_compaction_progress(progress)?;
-        log.mark_truncation()?;
+        let folder = &log.shared.partition_dir.path;
+        log.create_mark(&folder.join(TRUNCATION_FILE))?;
+        if self.plan.starts_over {
+            log.create_mark(&ResetMark(end).path(folder))?;
+        }
         if end < log.local_start() {
-            // From now on a start must ignore the mark of the log start.
+            // Without the mark of the reset, a start would keep the higher log start.
             log.sync_folder_now()?;
         }
         let sealed = self.plan.sealed.as_ref().map(|sealed| &sealed.segment);
@@ -133,9 +137,6 @@ impl<'a> OngoingTruncation<'a> {
         list.truncate(self.plan.kept);
         list.extend(self.plan.sealed.iter().map(|sealed| Arc::new(sealed.seal())));
         if list.is_empty() {
-            let marked = log.mark_start(self.plan.end);
-            let folder = &log.shared.partition_dir.path;
-            marked.map_err(|error| log.failed("record the log start in", folder, error))?;
             log.shared.log_start.store(self.plan.end.get(), Ordering::Release);
         }
         list.push(Arc::clone(&active));
@@ -172,8 +173,13 @@ impl<'a> OngoingTruncation<'a> {
     pub(super) fn sync_exchange(&mut self) -> Result<(), LogError> {
         let (log, end) = (&mut *self.log, self.plan.end);
         log.sync_folder_now()?;
-        if !self.plan.starts_over {
-            log.unmark_truncation();
+        let folder = log.shared.partition_dir.path.clone();
+        // If this fails, the next start syncs the folder once more.
+        drop(log.shared.partition_dir.fs.remove(&folder.join(TRUNCATION_FILE)));
+        if self.plan.is_emptying() {
+            // Not earlier: old segments that a crash leaves must keep their old start.
+            let marked = log.mark_start(end);
+            marked.map_err(|error| log.failed("record the log start in", &folder, error))?;
         }
         // Not earlier: this syncs the folder, and the new segment must not become durable together with records that it
         // replaces.
@@ -189,6 +195,26 @@ impl<'a> OngoingTruncation<'a> {
     pub(super) fn abandon(&self, error: &LogError) {
         if self.active.is_some() {
             self.log.shared.dir.fail(&format!("a truncation was interrupted: {error}"));
+        } else if self.plan.starts_over {
+            self.log.unmark_reset(ResetMark(self.plan.end));
+        }
+    }
+
+    /// The dropped batches stay in the sealed file until the next start, hidden by the next segment. If that segment is
+    /// lost, they must not take the place of its records.
+    fn disown_sealed_tail(&self) -> Result<(), LogError> {
+        let (log, segments) = (&*self.log, self.log.shared.segments.load());
+        let sealed = self.plan.sealed.as_ref().and_then(|_| segments.get(self.plan.kept));
+        let Some(sealed) = sealed else { return Ok(()) };
+        // The file may also end with the batches of an earlier truncation, at any offsets.
+        let dropped = self.plan.end..sealed.base_offset().plus(i32::MAX.into()).next();
+        sealed.checksums().save(log.reader().recovery_point());
+        log.shared.folder_names.changed();
+        match sealed.checksums().disown(&dropped) {
+            Err(error) if !is_full(&error) => {
+                Err(log.failed("write", &sealed.path(FileKind::Checksums), error))
+            }
+            _ => Ok(()),
         }
     }
 
@@ -217,6 +243,8 @@ impl<'a> OngoingTruncation<'a> {
             }
         }
         log.publish_producers();
+        self.disown_sealed_tail()?;
+        let log = &mut *self.log;
         if let Some(sealed) = &self.plan.sealed
             && let Some(shortened) = log.shared.segments.load().get(self.plan.kept)
             && let Some(mut index) = sealed.segment.aborted().with(AbortedIndex::clone)
@@ -288,22 +316,22 @@ impl Log {
             .map_err(|error| self.failed("remove snapshots in", folder, error))
     }
 
-    /// Creates the [`TRUNCATION_FILE`], unless a truncation that failed has left it.
-    fn mark_truncation(&self) -> Result<(), LogError> {
-        let PartitionDir { fs, path, .. } = &*self.shared.partition_dir;
-        let mark = path.join(TRUNCATION_FILE);
-        match self.shared.dir.with_reserve(is_full, || fs.create(&mark)) {
+    /// Creates an empty file, unless a truncation that failed has left it.
+    fn create_mark(&self, mark: &Path) -> Result<(), LogError> {
+        let fs = &self.shared.partition_dir.fs;
+        match self.shared.dir.with_reserve(is_full, || fs.create(mark)) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-                Err(self.failed("create", &mark, error))
+                Err(self.failed("create", mark, error))
             }
             _ => Ok(()),
         }
     }
 
-    /// Removes the [`TRUNCATION_FILE`]. If that fails, the next start syncs the folder once more.
-    pub(crate) fn unmark_truncation(&self) {
+    /// Call this once the mark of the log start and the epochs on stable storage match the segments.
+    pub(crate) fn unmark_reset(&self, reset: ResetMark) {
         let PartitionDir { fs, path, .. } = &*self.shared.partition_dir;
-        drop(fs.remove(&path.join(TRUNCATION_FILE)));
+        // If this fails, the next start reads the epochs from the batches, and removes the mark.
+        drop(fs.remove(&reset.path(path)));
     }
 
     /// Syncs the partition's folder, even if no change of a name was reported.

@@ -27,6 +27,7 @@ use super::truncation_plan::TruncationPlan;
 use crate::error::LogError;
 use crate::journal::{RunJobs, one_by_one};
 use crate::log_dir::{LogDir, LoweredPoints};
+use crate::state::ResetMark;
 
 #[derive(Debug)]
 pub struct Truncation<'a> {
@@ -99,6 +100,8 @@ impl Log {
         let plan =
             TruncationPlan { starts_over: true, start_state, ..TruncationPlan::emptying(at) };
         self.carry_out(plan, now)?;
+        // The mark of the log start has moved.
+        self.shared.folder_names.changed();
         // Only now that the old records are gone: with this offset they would pass for a copy that lacks no tombstone.
         if let Some(progress) = progress {
             self.change_compaction_progress(progress)?;
@@ -106,8 +109,7 @@ impl Log {
         let folder = self.shared.partition_dir.path.clone();
         // There may be no append for hours, and until then the replica counts by its synced end.
         self.reader().sync().map_err(|error| self.failed("sync", &folder, error))?;
-        // Only now the file of the epochs describes the new log.
-        self.unmark_truncation();
+        self.unmark_reset(ResetMark(at));
         Ok(())
     }
 

@@ -43,7 +43,7 @@ pub(super) struct StoredEpochs {
 }
 
 impl StoredEpochs {
-    /// `recorded_start` is the offset in the mark of the log start.
+    /// Deletions have saved the epochs below `recorded_start`.
     pub(super) fn read(
         partition_dir: &PartitionDir,
         checkpointed: &CheckpointedState,

@@ -19,7 +19,7 @@ use super::start::{StoredStart, age_gaps, missing_segment};
 use crate::compaction::finish_interrupted_runs;
 use crate::error::LogError;
 use crate::fs::is_full;
-use crate::log::{ActiveSegment, AppendTimes, Log, LogOptions, TRUNCATION_FILE};
+use crate::log::{ActiveSegment, AppendTimes, Log, LogOptions};
 use crate::log_dir::{LastStop, LogDir};
 use crate::producer::ProducerTable;
 use crate::read::{Shared, Unstable};
@@ -95,12 +95,12 @@ impl Log {
         };
         let mut start = StoredStart::read(&partition_dir).map_err(failed)?;
         let finished_exchanges = finish_interrupted_runs(&partition_dir).map_err(failed)?;
-        let (found, skipped) = list(&partition_dir)?;
+        let (found, skipped) = list(&partition_dir, start)?;
         if found.is_empty() {
             // No release deletes the last segment of a log, so a gap cannot be an unfinished deletion.
             start.ensure_mark(&partition_dir, checkpointed.log_start).map_err(failed)?;
         }
-        let stored = StoredEpochs::read(&partition_dir, checkpointed, start.recorded());
+        let stored = StoredEpochs::read(&partition_dir, checkpointed, start.saved_epochs_end());
         let recovered = recover(&partition_dir, found, start, &stored, &options, checkpointed, now);
         let Recovered { segments, log_start, log_end, epochs, suspects, names_synced, mut report } =
             recovered.map_err(failed)?;
@@ -128,9 +128,9 @@ impl Log {
         if !is_unexplained {
             log.mark_start(log_start).map_err(failed)?;
         }
-        if start.was_truncating {
+        if let Some(reset) = start.reset {
             partition_dir.fs.sync_folder(&partition_dir.path).map_err(failed)?;
-            log.unmark_truncation();
+            log.unmark_reset(reset);
         }
         for segment in log.shared.segments.load().as_slice() {
             // So that thousands of quiet partitions keep no file open.
@@ -203,7 +203,10 @@ const fn goes_with_log(kind: FileKind) -> bool {
 
 /// Lists the data files of the folder and the offsets of skipped damage, and deletes what is left
 /// over from earlier deletions.
-fn list(partition_dir: &PartitionDir) -> Result<(Vec<DataFile>, BTreeSet<Offset>), LogError> {
+fn list(
+    partition_dir: &PartitionDir,
+    start: StoredStart,
+) -> Result<(Vec<DataFile>, BTreeSet<Offset>), LogError> {
     let io = |action| {
         let folder = partition_dir.path.clone();
         move |error| LogError::io(action, &folder, error)
@@ -219,10 +222,8 @@ fn list(partition_dir: &PartitionDir) -> Result<(Vec<DataFile>, BTreeSet<Offset>
         drop(partition_dir.fs.remove(&name.path(&partition_dir.path)));
     }
     partition_dir.remove_companions_of(&listed, |base| !logs.contains(&base));
-    let is_mark =
-        |path: &Path| path.ends_with(TRUNCATION_FILE) || StartMark::of_file(path).is_some();
     let temporary = listed.iter().filter(|path| path.extension().is_some_and(|it| it == "tmp"));
-    for path in temporary.filter(|path| !is_mark(path)) {
+    for path in temporary.filter(|path| !start.needs(path)) {
         // The unfinished replacement of a file, left by a crash.
         drop(partition_dir.fs.remove(path));
     }

@@ -7,7 +7,7 @@
 //!
 //! | the folder has | the log start | a gap before the first file |
 //! |---|---|---|
-//! | an interrupted truncation | the checkpoint's, or the first file | was dropped by the truncation |
+//! | the new first file of an interrupted reset | that file | was dropped by the reset |
 //! | a [mark](crate::StartMark) | the higher of the mark and the checkpoint's | is damage |
 //! | neither | the checkpoint's | is [unexplained](crate::LogReader::unexplained_gap) |
 //!
@@ -15,6 +15,7 @@
 //! like any other damage. Its file is temporary: each start finds the gap again.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use thalweg_foundation::defects::{Defect, planted};
@@ -22,7 +23,7 @@ use thalweg_protocol::Offset;
 
 use crate::log::TRUNCATION_FILE;
 use crate::segment::{BadRange, PartitionDir, Segment};
-use crate::state::StartMark;
+use crate::state::{FileKind, FileName, ResetMark, StartMark};
 
 /// The empty file of the segment that stands for missing files.
 const MISSING_FILE: &str = "missing.tmp";
@@ -31,8 +32,8 @@ const MISSING_FILE: &str = "missing.tmp";
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StoredStart {
     pub(super) mark: Option<StartMark>,
-    /// A truncation was interrupted, which may have begun the log anew at another offset.
-    pub(super) was_truncating: bool,
+    /// A reset that was interrupted after it had created its segment.
+    pub(super) reset: Option<ResetMark>,
 }
 
 impl StoredStart {
@@ -44,12 +45,20 @@ impl StoredStart {
         marks.sort_unstable();
         let mark = marks.pop();
         marks.iter().try_for_each(|lower| fs.remove(&lower.path(path)))?;
-        let was_truncating = listed.contains(&path.join(TRUNCATION_FILE));
-        if was_truncating {
-            // Its names may be only in the page cache.
+        let has_segment =
+            |reset: &ResetMark| listed.contains(&FileName::new(reset.0, FileKind::Log).path(path));
+        let reset = listed.iter().filter_map(|it| ResetMark::of_file(it)).find(has_segment);
+        if listed.contains(&path.join(TRUNCATION_FILE)) {
+            // The names that an interrupted truncation has left may be only in the page cache.
             fs.sync_folder(path)?;
         }
-        Ok(Self { mark, was_truncating })
+        Ok(Self { mark, reset })
+    }
+
+    /// Whether `path` is one of these marks, which are no leftovers.
+    pub(super) fn needs(self, path: &Path) -> bool {
+        StartMark::of_file(path).is_some()
+            || self.reset.is_some_and(|reset| ResetMark::of_file(path) == Some(reset))
     }
 
     /// Records `log_start`, without a sync, unless the folder has a mark.
@@ -66,9 +75,15 @@ impl StoredStart {
         Ok(())
     }
 
-    /// The records below this offset were deleted by a decision, and their epochs were saved.
+    /// The records below this offset were deleted by a decision.
     pub(super) fn recorded(self) -> Offset {
-        self.mark.filter(|_| !self.was_truncating).map_or(Offset::ZERO, |mark| mark.0)
+        let marked = self.mark.map_or(Offset::ZERO, |mark| mark.0);
+        self.reset.map_or(marked, |reset| reset.0.min(marked))
+    }
+
+    /// The epochs below this offset were saved. During a reset the file may describe the old log.
+    pub(super) fn saved_epochs_end(self) -> Offset {
+        if self.reset.is_some() { Offset::ZERO } else { self.recorded() }
     }
 
     /// The offsets that are missing between `log_start` and the `first` file.
@@ -76,7 +91,7 @@ impl StoredStart {
         if planted(Defect::TakeGapForDeletion) {
             return None;
         }
-        let is_gap = log_start < first && !self.was_truncating;
+        let is_gap = log_start < first && self.reset != Some(ResetMark(first));
         is_gap.then_some(BadRange { from: log_start, next_good: first })
     }
 }

@@ -155,16 +155,38 @@ impl StartMark {
     const PREFIX: &str = "log-start-";
 
     pub fn path(self, folder: &Path) -> PathBuf {
-        folder.join(format!("{}{:020}{ASIDE_SUFFIX}", Self::PREFIX, self.0.get()))
+        mark_path(folder, Self::PREFIX, self.0)
     }
 
     /// `None` if the file has a name of another form.
     pub fn of_file(path: &Path) -> Option<Self> {
-        let name = path.file_name()?.to_str()?;
-        let digits = name.strip_prefix(Self::PREFIX)?.strip_suffix(ASIDE_SUFFIX)?;
-        let log = FileName::parse(&format!("{digits}{}", FileKind::Log.suffix()))?;
-        Some(Self(log.offset))
+        mark_offset(path, Self::PREFIX).map(Self)
     }
+}
+
+/// The name of the empty file that exists while a log begins anew at an offset: `reset-<20 digits>.tmp`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ResetMark(pub(crate) Offset);
+
+impl ResetMark {
+    const PREFIX: &str = "reset-";
+
+    pub(crate) fn path(self, folder: &Path) -> PathBuf {
+        mark_path(folder, Self::PREFIX, self.0)
+    }
+
+    pub(crate) fn of_file(path: &Path) -> Option<Self> {
+        mark_offset(path, Self::PREFIX).map(Self)
+    }
+}
+
+fn mark_path(folder: &Path, prefix: &str, offset: Offset) -> PathBuf {
+    folder.join(format!("{prefix}{:020}{ASIDE_SUFFIX}", offset.get()))
+}
+
+fn mark_offset(path: &Path, prefix: &str) -> Option<Offset> {
+    let digits = path.file_name()?.to_str()?.strip_prefix(prefix)?.strip_suffix(ASIDE_SUFFIX)?;
+    FileName::parse(&format!("{digits}{}", FileKind::Log.suffix())).map(|log| log.offset)
 }
 
 /// The state of a partition's folder, as its name shows it.

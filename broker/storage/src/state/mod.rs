@@ -8,6 +8,7 @@ mod file_tag;
 
 pub(crate) use compaction_progress::CompactionProgress;
 pub use epochs::{EpochEnd, EpochError, EpochStart, EpochTable};
+pub(crate) use file_names::ResetMark;
 pub use file_names::{
     COMPACTION_COPY_FILE, COMPACTION_FILE, EPOCH_FILE, FileKind, FileName, FolderName, FolderState,
     METADATA_FILE, PartitionMetadata, PartitionMetadataError, StartMark,

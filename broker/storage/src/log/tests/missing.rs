@@ -186,3 +186,49 @@ fn reset_lowers_the_recorded_start() {
         }
     });
 }
+
+/// A follower truncates, or takes a new copy, while its first segment is still missing.
+#[test]
+fn interrupted_truncation_explains_no_lost_start() {
+    let changes: [fn(&mut Log) -> Result<(), LogError>; 2] =
+        [|log| log.truncate(offset(15), NOW).map(drop), |log| log.reset(offset(0), NOW)];
+    for change in changes {
+        for nth in 1.. {
+            let mut is_done = false;
+            for seed in 0..8 {
+                let mut it = Fixture::of_three_segments();
+                it.disk.remove(&it.path(0, FileKind::Log)).unwrap();
+                it.restart_by_checkpoints(SimDisk::kill);
+                it.disk.crash_at_sync(nth);
+                is_done = change(it.log()).is_ok();
+                it.restart_by_checkpoints(|disk| disk.crash(Crash::seeded(seed)));
+                assert_eq!(it.ends()[0], 0, "sync {nth}, seed {seed}");
+            }
+            if is_done {
+                break;
+            }
+        }
+    }
+}
+
+/// A truncation leaves the dropped batches in the file before the new segment.
+#[test]
+fn truncated_batches_do_not_replace_a_lost_segment() {
+    for is_newest in [true, false] {
+        let mut it = Fixture::new();
+        (0..4).for_each(|_| _ = it.append(3));
+        it.reader().sync().unwrap();
+        it.log().truncate(offset(6), NOW).unwrap();
+        for _ in 0..2 {
+            it.log().append(&batch(3, 50), LeaderEpoch::new(2), NOW).unwrap();
+        }
+        if !is_newest {
+            it.log().roll().unwrap();
+        }
+        it.reader().sync().unwrap();
+        it.checkpoint();
+        it.disk.remove(&it.path(6, FileKind::Log)).unwrap();
+        assert_eq!(it.restart_by_checkpoints(SimDisk::kill).bad_ranges, [range(6, 12)]);
+        assert!(it.is_readable(3) && !it.is_readable(6) && !it.is_readable(9));
+    }
+}
