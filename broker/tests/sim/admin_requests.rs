@@ -45,9 +45,33 @@ impl World {
         self.delete_in_led_logs(index, |rng, end| Offset::new(rng.i64(0..=end.get())))
     }
 
-    /// Deletes all records that the checks do not need from the logs that this machine leads.
-    pub fn delete_all_records(&mut self, index: usize) -> bool {
-        self.delete_in_led_logs(index, |_, end| end)
+    /// Whether only producers and consumers use the topic, so that the checks need none of its records.
+    fn is_plain(&self) -> bool {
+        let has_readers = self.transactions.is_some() || self.queue.is_some();
+        !has_readers && self.migration.is_none() && self.tiering.is_none()
+    }
+
+    /// Prepares [`Self::expire_records`]. Nothing else applies retention to a plain topic.
+    pub fn shorten_retention(&mut self) {
+        if self.is_plain() {
+            self.alter_topic(TOPIC, None, vec![("retention.ms", "1".to_owned())]);
+        }
+    }
+
+    /// Applies retention to the logs that this machine leads. If the checks need records, deletes only the others, on request.
+    pub fn expire_records(&mut self, index: usize) {
+        if !self.is_plain() {
+            self.delete_in_led_logs(index, |_, end| end);
+            return;
+        }
+        let machine = &self.machines[index];
+        let Some(process) = &machine.process else { return };
+        machine.set_now(self.now);
+        for partition in self.partitions.iter().filter_map(|at| machine.partition(*at)) {
+            // A failure changes the state of the directory.
+            drop(partition.clean(&*process.clock));
+            self.invariants.deleted(partition.at(), partition.reader().local_start());
+        }
     }
 
     /// `choose_start` gets the highest possible log start.

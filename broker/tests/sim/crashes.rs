@@ -138,11 +138,12 @@ impl World {
                         producer.pause_until(self.now + Duration::from_secs(1));
                     }
                 }
+                self.shorten_retention();
                 RetentionStep::Delete
             }
             RetentionStep::Delete => {
                 for machine in 0..self.machines.len() {
-                    self.delete_all_records(machine);
+                    self.expire_records(machine);
                 }
                 RetentionStep::Crash
             }

@@ -189,7 +189,6 @@ impl World {
         self.totals.recovery_max = self.now.saturating_sub(began);
         self.check_balance()?;
         self.check_records()?;
-        self.check_log_starts()?;
         self.judge_transactions()?;
         self.judge_migration()?;
         self.judge_queue()?;
@@ -269,26 +268,6 @@ impl World {
                     created.len(),
                     found.len()
                 ));
-            }
-        }
-        Ok(())
-    }
-
-    /// Checks that no replica has deleted more than an operator or retention has decided. Tiered topics and mirrors have checks
-    /// of their own.
-    fn check_log_starts(&self) -> CheckResult {
-        if self.tiering.is_some() || self.migration.is_some() {
-            return Ok(());
-        }
-        for at in &self.partitions {
-            let decided = self.invariants.expected(*at).map_or(0, |expected| expected.deleted);
-            for partition in self.machines.iter().filter_map(|machine| machine.partition(*at)) {
-                let log_start = partition.reader().local_start();
-                ensure(usize::try_from(log_start.get()).unwrap() <= decided, || {
-                    format!(
-                        "{partition} lacks the offsets {decided}..{log_start} without a decision"
-                    )
-                })?;
             }
         }
         Ok(())

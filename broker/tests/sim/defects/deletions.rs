@@ -38,7 +38,9 @@ fn lose_segments(lost: &[usize]) {
 
 #[test]
 fn lost_first_segment_is_no_deletion() {
-    assert_caught(&[(Defect::TakeGapForDeletion, "without a decision")], |_| lose_segments(&[0]));
+    assert_caught(&[(Defect::TakeGapForDeletion, "without a command or retention")], |_| {
+        lose_segments(&[0])
+    });
 }
 
 #[test]
@@ -53,10 +55,13 @@ fn lost_segments_come_back_from_other_replicas() {
 fn crash_after_retention_keeps_the_last_epoch() {
     assert_caught(&[(Defect::DeleteBeforeEpochs, "has forgotten its last epoch")], |_| {
         let mut script = filled();
+        script.world.shorten_retention();
+        script.run_for(WHILE);
         script.elect(B);
         script.commit();
+        script.run_for(WHILE / 16);
         let last_epoch = script.replica(B).reader().latest_epoch();
-        assert!(script.world.delete_all_records(B));
+        script.world.expire_records(B);
         script.run_until("all logs are empty", |script| {
             let logs = REPLICAS.map(|machine| script.replica(machine));
             logs.iter().all(|log| log.reader().local_start() == log.reader().log_end())
