@@ -46,7 +46,9 @@ fn replica_starts_over_inside_a_transactional_batch() {
     script.succeed(&Step::Write(script.at, records.to_vec()));
     script.succeed(&COMMIT);
     script.finish(&[1, 2]);
-    script.replica(LEADER).delete_below(Some(Offset::new(1))).unwrap();
+    let log_start = script.replica(LEADER).delete_below(Some(Offset::new(1))).unwrap();
+    let at = script.at;
+    script.world.invariants.deleted(at, log_start);
     let now = script.world.now;
     script.world.add(now, Event::Start(COORDINATOR));
     script.run_until("the replica starts over", |script| script.log_end(COORDINATOR) == 1);
