@@ -334,6 +334,10 @@ impl ClockTrust {
             Witness::Majority => self.reference_ms,
             Witness::None | Witness::Own => offsets().fold(self.reference_ms, i64::max),
         };
+        if self.witness != Witness::Majority {
+            // The contradiction must outlast the other broker and this process. It then counts as a jump.
+            self.trust(theirs, Witness::None);
+        }
         Dissent {
             ahead_ms: own.saturating_sub(theirs),
             brokers: others().count(),

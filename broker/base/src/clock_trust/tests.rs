@@ -140,6 +140,26 @@ fn two_brokers_pause_and_stamp_the_agreed_time() {
     }
 }
 
+/// A broker whose only peer of 0.3.0 stops being the controller has nobody left to ask.
+#[test]
+fn contradiction_outlasts_the_peer_and_a_restart() {
+    for was_alone in [false, true] {
+        let mut broker = Broker::start(MONTH);
+        if was_alone {
+            broker.find_no_peer();
+        }
+        broker.compare(&[0], 0);
+        broker.compare(&[], 1);
+        assert_eq!(broker.pause(), Some(Unconfirmed));
+        broker.find_no_peer();
+        assert_eq!(broker.pause(), Some(Jumped { ahead_ms: MONTH }));
+        broker.restart(HOUR, MONTH);
+        assert!(broker.pause().is_some());
+        broker.set_clock(0);
+        assert_eq!(broker.pause(), None);
+    }
+}
+
 #[test]
 fn neither_time_nor_operator_overrules_other_brokers() {
     let mut broker = Broker::start(MONTH);
