@@ -246,13 +246,16 @@ async fn batches_of_a_sibling_topic_are_not_served() {
 
 #[tokio::test]
 async fn segment_from_before_its_compaction_is_not_served() {
-    let (mut cluster, client) = filled_with(3, "compact").await;
+    let (mut cluster, client) = filled_with(3, ("cleanup.policy", "compact")).await;
     elect(&client, TOPIC, 2).await;
     let path = segment(&cluster, 2, TOPIC);
     let old = std::fs::read(&path).unwrap();
     within(client.admin().compact(TOPIC, 0)).await.unwrap();
+    until("the replica is compacted", || {
+        std::fs::read(&path).is_ok_and(|bytes| bytes.len() < old.len())
+    })
+    .await;
     assert!(cluster.stop_broker(2));
-    assert_eq!(position(&cluster, 2, TOPIC, &value(0)), None, "vacuous: nothing was compacted");
     std::fs::write(&path, old).unwrap();
     start(&mut cluster, 2, Finder::Scrub);
     let has_old_value =

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use thalweg_protocol::{Offset, TimestampMs};
+use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{CompactionRequest, FileKind, RepairError, compact, repair};
 
 use super::pair::{NOT_KEPT, Pair};
