@@ -504,13 +504,18 @@ impl Assignment {
             || report.bad_ranges.iter().any(|range| Some(*range) != report.missing_start)
             || report.may_have_lost_suffix
         {
+            let finding = if report.truncated_bytes > 0 {
+                "the truncated bytes were saved beside it"
+            } else {
+                "records are missing or damaged, so check the disk"
+            };
             tracing::warn!(
                 partition = wanted.name(),
                 kept_batches = report.kept_batches,
                 cut_bytes = report.truncated_bytes,
                 may_have_lost_suffix = report.may_have_lost_suffix,
                 bad_ranges = ?report.bad_ranges,
-                "recovered the log; the truncated bytes were saved beside it",
+                "recovered the log; {finding}",
             );
         }
     }
