@@ -73,6 +73,16 @@ impl RaftLog {
         self.change(Item::Vote(Vote { committed: false, ..vote })).await
     }
 
+    /// Raises the vote to `term`, that of the last committed entry. If this log is an older copy, the voter would otherwise
+    /// confirm the entries of a deposed leader. It cannot vote twice in that term: every candidate lacks the entry.
+    pub async fn raise_term(&self, term: Term) -> Result<(), AnyError> {
+        if self.vote().map_or(0, |vote| vote.leader_id.term) >= term.get() {
+            return Ok(());
+        }
+        let leader_id = LeaderId { term: term.get(), voted_for: None };
+        self.change(Item::Vote(Vote { leader_id, committed: false })).await
+    }
+
     /// The last vote, even if it is not synced yet.
     pub(super) fn vote(&self) -> Option<Vote> {
         self.writer.read(LogContent::vote)

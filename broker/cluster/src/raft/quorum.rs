@@ -93,6 +93,8 @@ impl Quorum {
         let (options, image) = (&self.shared.options, self.image());
         let (files, folder) = (Arc::clone(&options.files), options.folder.clone());
         if let Some(log) = run_blocking(move || RaftLog::open(&files, &folder)).await? {
+            let raised = log.raise_term(image.term()).await;
+            raised.map_err(|error| QuorumError::Raft(error.to_string()))?;
             return self.start(log).await;
         }
         let mut voter = image.voters().only();

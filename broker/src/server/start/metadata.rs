@@ -8,7 +8,9 @@
 //! | is damaged, or has lost entries | yes | it is set aside once a controller answers; then as above |
 //! | is damaged | no | the start is refused |
 //!
-//! The vote goes with the folder, so the broker becomes a new voter and can never vote twice.
+//! The vote goes with the folder, so the broker becomes a new voter. A voter's log that is only
+//! behind its copy is no damage, because a voter also copies entries from the controller. It keeps
+//! its vote, whose term the quorum raises to that of the copy.
 
 use std::sync::Arc;
 

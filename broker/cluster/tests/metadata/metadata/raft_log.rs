@@ -427,3 +427,19 @@ fn golden_log_of_a_voter_opens_and_is_written() {
     let mut log = RaftLog::open(&files, temp.path()).unwrap().unwrap();
     assert_eq!(run(Content::of(&mut log)), expected);
 }
+
+#[test]
+fn vote_rises_to_the_term_of_committed_entries() {
+    let disk = disk_with_metadata(1);
+    let cast = Vote::new(3, OTHER);
+    run(async {
+        let mut log = create(&disk);
+        log.save_vote(&cast).await.unwrap();
+        log.raise_term(Term::new(3)).await.unwrap();
+        assert_eq!(log.read_vote().await.unwrap(), Some(cast), "a current vote stays");
+        log.raise_term(Term::new(5)).await.unwrap();
+    });
+    let vote = run(open(&disk).read_vote()).unwrap().unwrap();
+    assert_eq!(vote.leader_id.term, 5);
+    assert!(vote > Vote { committed: true, ..cast }, "the deposed leader is refused");
+}
