@@ -7,7 +7,7 @@ use std::time::Duration;
 use thalweg_client::{AlterCluster, Client};
 use thalweg_harness::{DEADLINE, poll, say, until, until_async};
 
-use crate::brokers::{Brokers, VICTIM};
+use crate::brokers::{Brokers, VICTIM, id};
 use crate::cell::{Cell, Damage, Selection, Size, Stop};
 use crate::content::{self, COMPACTED, DELETED_KEY, Groups, LAST_ROUND, Part};
 use crate::damage::{Change, Victim};
@@ -18,6 +18,9 @@ use crate::verdict::{Expected, Judge, Verdict, Verdicts, lead, patience};
 
 /// A single broker does not know what it wrote in the last second before a crash.
 const QUIET_TIME: Duration = Duration::from_secs(2);
+
+/// The pause between requests for a compaction.
+const COMPACTION_TIME: Duration = Duration::from_millis(200);
 
 /// A site must have these kinds, which exist only if its topics are filled in the right way.
 const REQUIRED_KINDS: [&str; 9] = [
@@ -158,7 +161,6 @@ impl Site {
     /// Waits for the key index, and until all replicas have removed the tombstones. An older segment
     /// then brings deleted keys back.
     async fn await_background_work(&self) {
-        let admin = self.client().admin();
         let any_file = |index, extension: &str, holds: &dyn Fn(&[u8]) -> bool| {
             Files::read(&self.brokers.data(index)).0.iter().any(|(path, content)| {
                 path.extension().is_some_and(|it| it == extension)
@@ -168,12 +170,15 @@ impl Site {
         let has_key = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains(DELETED_KEY);
         for index in self.brokers.indexes().rev() {
             until_async("the tombstones are removed", async || {
-                let mut leads = true;
                 for part in Part::all().filter(|part| part.topic == COMPACTED) {
-                    leads &= lead(&admin, part, index).await.is_ok();
+                    lead(&self.brokers.client(index, DEADLINE).admin(), part, index).await?;
+                    // A client that knows the former leader would have that replica compacted.
+                    let admin = self.brokers.client(index, DEADLINE).admin();
                     drop(admin.compact(COMPACTED, part.index).await);
                 }
-                leads && !any_file(index, "log", &has_key)
+                tokio::time::sleep(COMPACTION_TIME).await;
+                let is_left = any_file(index, "log", &has_key);
+                if is_left { Err(format!("broker {} has them", id(index))) } else { Ok(()) }
             })
             .await;
         }
