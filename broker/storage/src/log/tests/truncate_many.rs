@@ -45,7 +45,7 @@ fn many_truncations_share_one_checkpoint() {
         assert!(points.into_iter().all(|point| point == Some(offset(3))));
         it.disk.syncs() - before
     });
-    assert_eq!(syncs[1] - syncs[0], 20, "one sync for each further log, that of its folder");
+    assert_eq!(syncs[1] - syncs[0], 40, "each further log syncs its folder and a checksum list");
 }
 
 /// The caller runs the jobs of a step concurrently, so no log waits for the syncs of all others.
@@ -65,7 +65,7 @@ fn syncs_of_logs_are_passed_on_as_jobs() {
     let all = logs.iter_mut().map(|log| Truncation { log, to: offset(3) });
     assert!(truncate_logs(all.collect(), NOW, run_jobs).iter().all(Result::is_ok));
     let others = it.disk.syncs() - before - in_jobs.get();
-    assert_eq!((in_jobs.get(), others), (21, 2), "only the checkpoint is synced by the caller");
+    assert_eq!((in_jobs.get(), others), (42, 2), "only the checkpoint is synced by the caller");
 }
 
 #[test]
