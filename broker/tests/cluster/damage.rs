@@ -262,6 +262,9 @@ async fn segment_from_before_its_compaction_is_not_served() {
         || std::fs::read(&path).is_ok_and(|bytes| bytes.windows(8).any(|it| it == b"value-00"));
     until("the old segment is gone", || !has_old_value()).await;
     in_sync(&client, TOPIC, 3).await;
+    // The other replicas have not compacted yet, so the new copy has the old values at first.
+    let has_last_value = || position(&cluster, 2, TOPIC, &value(RECORDS - 1)).is_some();
+    until("the copy is compacted", || has_last_value() && !has_old_value()).await;
 }
 
 /// The other replica has removed the damaged record, so its batches do not fit between the intact ones.

@@ -10,6 +10,7 @@ mod throttle;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -37,6 +38,9 @@ const STABLE_WITHIN: Duration = Duration::from_secs(10);
 
 /// The interval at which it checks that.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
+
+/// The interval at which the thread looks for new copies of damaged logs.
+const LOOK_FOR_COPIES: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
 pub struct CompactorOptions {
@@ -98,7 +102,7 @@ struct Worker {
 
 impl Worker {
     fn run(self) {
-        while self.shared.wait(self.options.interval, true) {
+        while self.wait_for_round() {
             self.serve_asked();
             for partition in self.due() {
                 if !self.shared.wait(Duration::ZERO, false) {
@@ -106,6 +110,41 @@ impl Worker {
                 }
                 self.compact(&partition, false);
                 self.serve_asked();
+            }
+        }
+    }
+
+    /// Waits for the end of the interval or for a request. Returns false after a stop.
+    fn wait_for_round(&self) -> bool {
+        let mut left = self.options.interval;
+        while self.shared.wait(left.min(LOOK_FOR_COPIES), true) {
+            self.compact_new_copies();
+            left = left.saturating_sub(LOOK_FOR_COPIES);
+            if left.is_zero() || !self.shared.state.locked().asked.is_empty() {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Compacts the new copy of a damaged log at once. Its source may still have records that this replica had removed,
+    /// and readers must not get them back.
+    fn compact_new_copies(&self) {
+        for partition in self.table.online() {
+            let end = Offset::new(partition.replaced_cleaned_end.load(Ordering::Acquire));
+            let is_ready = end > Offset::ZERO
+                && end <= partition.high_watermark().min(partition.tombstones_kept_from())
+                && self.clock.expiry_time().is_some();
+            if !is_ready {
+                continue;
+            }
+            partition.replaced_cleaned_end.store(0, Ordering::Release);
+            if partition.is_compacted() {
+                self.make_stable(&partition);
+                // A requested run ignores the minimum lag. The second run removes tombstones that expire at once.
+                let is_asked = !partition.has_minimum_lag();
+                self.compact(&partition, is_asked);
+                self.compact(&partition, is_asked);
             }
         }
     }

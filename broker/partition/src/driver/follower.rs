@@ -155,6 +155,9 @@ impl Partition {
     ) -> Result<ReplicaPosition, PartitionError> {
         let mut guard = self.lock_log()?;
         self.check_follows(epoch)?;
+        if self.is_damaged() {
+            self.replaced_cleaned_end.fetch_max(self.reader.cleaned_end().get(), Ordering::AcqRel);
+        }
         self.step(&Input::StartingOver { at }, |_| {})?;
         let reset = self.lower_high_watermark().and_then(|()| {
             let log = self.open(&mut guard)?;

@@ -86,6 +86,8 @@ pub struct Partition {
     pub(crate) resumed_sequences: Mutex<ResumedSequences>,
     /// Independent fields, so a panic cannot leave them inconsistent.
     pub(crate) repair_state: Mutex<RepairState>,
+    /// The cleaned end of the damaged log that a new copy replaces, until that copy is compacted; otherwise 0.
+    pub(crate) replaced_cleaned_end: AtomicI64,
     head: Mutex<Option<Head>>,
     /// The log start of the head, or -1. Each fetch reads it.
     head_start: AtomicI64,
@@ -146,6 +148,7 @@ impl Partition {
             waiters: Waiters::default(),
             resumed_sequences: Mutex::default(),
             repair_state: Mutex::default(),
+            replaced_cleaned_end: AtomicI64::new(0),
             head: Mutex::default(),
             head_start: AtomicI64::new(Offset::NONE.get()),
             high_watermark: AtomicI64::new(high_watermark.get()),

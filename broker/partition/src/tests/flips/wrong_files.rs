@@ -147,7 +147,10 @@ fn foreign_files_without_a_witness_change_an_answer() {
     for kind in ["log", "aborted", "snapshot"] {
         let newest = |files: &Files| files.0.keys().rfind(|path| extension(path) == kind).cloned();
         let path = newest(&trials.history.follower).unwrap();
-        let content = Some(without_tag(kind, &sibling.0[&newest(&sibling).unwrap()]));
+        // At the log end, both partitions have the same producers.
+        let oldest = sibling.0.keys().find(|path| extension(path) == kind).cloned();
+        let foreign = if kind == "snapshot" { oldest } else { newest(&sibling) };
+        let content = Some(without_tag(kind, &sibling.0[&foreign.unwrap()]));
         let own = Some(without_tag(kind, &trials.history.follower.0[&path]));
         let intact = WrongFile { path, fault: "no witness".to_owned(), content: own };
         assert_eq!(run(&mut trials, &intact), Ok(()));
