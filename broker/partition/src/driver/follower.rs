@@ -155,10 +155,11 @@ impl Partition {
     ) -> Result<ReplicaPosition, PartitionError> {
         let mut guard = self.lock_log()?;
         self.check_follows(epoch)?;
+        self.step(&Input::StartingOver { at }, |_| {})?;
         if self.is_damaged() {
+            // After the step: with the old high watermark, the copy would seem complete.
             self.replaced_cleaned_end.fetch_max(self.reader.cleaned_end().get(), Ordering::AcqRel);
         }
-        self.step(&Input::StartingOver { at }, |_| {})?;
         let reset = self.lower_high_watermark().and_then(|()| {
             let log = self.open(&mut guard)?;
             log.start_over(at, state, now).map_err(|error| self.log_failed(error))
