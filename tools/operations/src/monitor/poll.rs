@@ -77,7 +77,9 @@ pub async fn round(
     let is_refusal = |error: &AdminError| {
         matches!(error.code(), Some(ErrorCode::AuthenticationFailed | ErrorCode::NotAuthorized))
     };
-    Ok(match timeout(deadline, sample(admin, scope, started)).await {
+    // A shard that does not load is retried for long, and must not make the whole cluster look silent.
+    let groups_max = deadline * 2 / 3;
+    Ok(match timeout(deadline, sample(admin, scope, started, Some(groups_max))).await {
         Ok(Ok(sample)) => RoundResult::Sample(Box::new(sample)),
         Ok(Err(error)) if is_refusal(&error) => return Err(error),
         Ok(Err(error)) => RoundResult::Silence { reason: error.to_string() },
@@ -85,7 +87,12 @@ pub async fn round(
     })
 }
 
-async fn sample(admin: &Admin, scope: Scope, started: Started) -> Result<Sample, AdminError> {
+async fn sample(
+    admin: &Admin,
+    scope: Scope,
+    started: Started,
+    groups_max: Option<Duration>,
+) -> Result<Sample, AdminError> {
     let (cluster, silent, admin) = match scope {
         Scope::Cluster => admin.survey().await.map(|it| (it.cluster, it.silent, it.admin))?,
         Scope::TopicsAndGroups => (unknown_cluster(), Vec::new(), admin.clone()),
@@ -94,11 +101,11 @@ async fn sample(admin: &Admin, scope: Scope, started: Started) -> Result<Sample,
         !silent.is_empty() || cluster.brokers.iter().any(|it| it.sickness.is_some());
     let groups = async {
         let groups = groups(&admin).map_err(|error| error.to_string());
-        if !is_in_trouble {
+        let Some(limit) = is_in_trouble.then_some(GROUPS_IN_TROUBLE_MAX).or(groups_max) else {
             return groups.await;
-        }
-        let late = format!("a coordinator does not answer within {GROUPS_IN_TROUBLE_MAX:?}");
-        timeout(GROUPS_IN_TROUBLE_MAX, groups).await.unwrap_or(Err(late))
+        };
+        let late = format!("a coordinator does not answer within {limit:.0?}");
+        timeout(limit, groups).await.unwrap_or(Err(late))
     };
     let moves = async {
         if !cluster.is_current {
@@ -156,9 +163,9 @@ async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Queues, Vec<Unkno
 /// Requests two samples, from which rates can be computed, and the list of problems. Any error is final.
 pub async fn twice(admin: &Admin, interval: Duration) -> Result<([Sample; 2], Health), Failure> {
     let started = Started::now();
-    let first = sample(admin, Scope::Cluster, started).await?;
+    let first = sample(admin, Scope::Cluster, started, None).await?;
     sleep(interval).await;
     let health = Box::pin(health::survey_and_find(admin));
-    let (second, health) = tokio::join!(sample(admin, Scope::Cluster, started), health);
+    let (second, health) = tokio::join!(sample(admin, Scope::Cluster, started, None), health);
     Ok(([first, second?], health))
 }
