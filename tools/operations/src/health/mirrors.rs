@@ -1,8 +1,9 @@
 //! Finds the mirrors that nobody copies, that have stopped, or that are far behind.
 
 use thalweg_base::{Problem, ProblemKind};
-use thalweg_client::ClusterSurvey;
+use thalweg_client::{ClusterSurvey, TimestampMs};
 
+use crate::clock::wall_clock;
 use crate::failure::Failure;
 use crate::migration::{self, CopyState, MirrorStatus};
 use crate::values;
@@ -24,7 +25,9 @@ pub(super) async fn problems(
     if count == Some(0) || survey.cluster.metadata_version < MIRRORS_SINCE {
         return Ok(Vec::new());
     }
-    let status = migration::status(&survey.admin, &[]).await.map_err(Failure::into_text)?;
+    // The times of the reports are a broker's, so this machine's clock must not judge them.
+    let now = survey.cluster.time_ms.map_or_else(wall_clock, TimestampMs::new);
+    let status = migration::status_at(&survey.admin, &[], now).await.map_err(Failure::into_text)?;
     Ok(judge(&status.topics, count.and_then(|count| count.try_into().ok()).unwrap_or(0)))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, ErrorCode, Offset, PartitionIndex, TopicId};
+use thalweg_client::{Admin, ErrorCode, Offset, PartitionIndex, TimestampMs, TopicId};
 
 use crate::Failure;
 use crate::clock::wall_clock;
@@ -112,11 +112,19 @@ pub struct Reported {
 pub async fn reports(
     admin: &Admin,
 ) -> Result<BTreeMap<(TopicId, PartitionIndex), Reported>, Failure> {
+    reports_at(admin, wall_clock()).await
+}
+
+/// Like [`reports`], with their ages at `now`.
+pub(super) async fn reports_at(
+    admin: &Admin,
+    now: TimestampMs,
+) -> Result<BTreeMap<(TopicId, PartitionIndex), Reported>, Failure> {
     let group = match admin.describe_group(PROGRESS_GROUP).await {
         Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => return Ok(BTreeMap::new()),
         group => group?,
     };
-    let (now, mut reports) = (wall_clock(), BTreeMap::new());
+    let mut reports = BTreeMap::new();
     for topic in &group.offsets {
         for it in &topic.partitions {
             if let Ok(report) = serde_json::from_str(&it.metadata) {

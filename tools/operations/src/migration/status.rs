@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
-use thalweg_client::{Admin, DescribedTopic, PartitionIndex, TopicId};
+use thalweg_client::{Admin, DescribedTopic, PartitionIndex, TimestampMs, TopicId};
 use thalweg_protocol::mirror::MIRROR_SOURCE;
 
-use super::report::{CopyState, Reported, reports};
+use super::report::{CopyState, Reported, reports, reports_at};
+use crate::clock::wall_clock;
 use crate::{Failure, FailureKind, values};
 
 /// A copier reports about each topic every 5 s.
@@ -129,6 +130,15 @@ pub fn mirror_source(topic: &DescribedTopic) -> Option<&str> {
 
 /// The state of the named mirrors, or of all mirrors if there are no names.
 pub async fn status(admin: &Admin, names: &[String]) -> Result<MigrationStatus, Failure> {
+    status_at(admin, names, wall_clock()).await
+}
+
+/// Like [`status`], for a caller that knows the brokers' time.
+pub(crate) async fn status_at(
+    admin: &Admin,
+    names: &[String],
+    now: TimestampMs,
+) -> Result<MigrationStatus, Failure> {
     let mut topics = if names.is_empty() { admin.describe_topics().await? } else { Vec::new() };
     topics.retain(|topic| mirror_source(topic).is_some());
     for name in names.iter().collect::<BTreeSet<_>>() {
@@ -144,7 +154,7 @@ pub async fn status(admin: &Admin, names: &[String]) -> Result<MigrationStatus, 
     if topics.is_empty() {
         return Ok(MigrationStatus::default());
     }
-    let reports = reports(admin).await?;
+    let reports = reports_at(admin, now).await?;
     Ok(topics.iter().filter_map(|topic| from_reports(topic, &reports)).collect())
 }
 
