@@ -80,7 +80,7 @@ kinds! {
     DescriptorsExhausted = "descriptors-exhausted", Problem, ["ThalwegOpenFilesNearLimit"],
         "close idle connections, or raise the limit of open files; the broker continues by itself";
     ExpiryPaused = "expiry-paused", Problem, ["ThalwegExpiryPaused"],
-        "correct the clock, for example with NTP; if it is right and no other broker can confirm that, run \
+        "correct the clock, for example with NTP; if it is right and no other broker answers, run \
          `thalweg cluster resume-expiry BROKER`";
     ReloadFails = "reload-fails", Warning, ["ThalwegReloadFailing"],
         "the broker keeps the earlier content; correct the file before its next restart";
@@ -119,7 +119,7 @@ kinds! {
     ShardNotLoaded = "shard-not-loaded", Problem, ["ThalwegGroupShardNotLoaded"],
         "these groups and transactions wait: start the brokers of the shard's other replicas, and see the broker's log";
     RegistryNotLoaded = "registry-not-loaded", Problem, ["ThalwegRegistryNotLoaded"],
-        "start the brokers of the other replicas of _schemas, or restore the topic from a backup";
+        "calls of the registry fail until _schemas is repaired from another replica, or restored from a backup";
 
     // the store
     StoreAwaited = "store-awaited", Problem, ["ThalwegPartitionsLeaderless"],

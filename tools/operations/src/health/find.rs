@@ -50,6 +50,11 @@ pub async fn find(survey: &ClusterSurvey) -> Health {
         Err(_) => problems.push(not_checked(&format!("no answer within {CHECK_MAX:?}"))),
     }
     for state in broker_states(survey) {
+        // A silent broker may have been fenced since the survey.
+        let is_down = |it: &Problem| it.is(ProblemKind::BrokerDown) && it.broker == state.broker;
+        if state.is(ProblemKind::BrokerSilent) && problems.iter().any(is_down) {
+            continue;
+        }
         if let Some(new) = replace(&mut problems, state) {
             problems.push(new);
         }
