@@ -108,6 +108,19 @@ impl Partition {
         })
     }
 
+    /// Refuses to read a compacted log that may be an older copy, until its end is repaired. The
+    /// other replicas may have removed the tombstones of its records, so a reader that continues
+    /// there would keep deleted keys.
+    pub(super) fn check_is_current(&self) -> Result<(), PartitionError> {
+        if !self.had_damaged_tail.load(Ordering::Acquire) || !self.is_compacted() {
+            return Ok(());
+        }
+        let mut starts = self.damage().into_iter().map(|range| range.from);
+        starts.rfind(|offset| self.may_repair_at(*offset)).map_or(Ok(()), |offset| {
+            Err(PartitionError::Repairing { name: self.to_string(), offset })
+        })
+    }
+
     /// The offset of damaged batches that the state of the producers lacks, and that another
     /// replica may have.
     pub(crate) fn skipped_until_repair(&self) -> Option<Offset> {
@@ -191,6 +204,7 @@ impl Partition {
 
     /// Call this when no damage is left.
     pub fn end_repair(&self) {
+        self.had_damaged_tail.store(false, Ordering::Release);
         let mut state = self.repair_state.locked();
         *state = RepairState { marked_end: state.marked_end, ..RepairState::default() };
     }

@@ -106,6 +106,8 @@ pub struct Partition {
     /// Whether the end of the log was missing when it was opened, until a leader has accepted its history. The folder may be
     /// an older copy, which the stored high watermark does not describe.
     pub(crate) lacks_tail: AtomicBool,
+    /// Whether the log ended with damage when it was opened, until it is repaired.
+    pub(crate) had_damaged_tail: AtomicBool,
     /// Whether this follower had all committed records after its last fetch.
     pub(crate) has_caught_up: AtomicBool,
     /// The last epoch in which this leader has sent a consumer to a follower, or this follower has served a consumer.
@@ -135,7 +137,8 @@ impl Partition {
     pub fn new(parts: Parts) -> Self {
         let reader = parts.log.reader();
         let high_watermark = parts.high_watermark.min(reader.log_end()).max(reader.local_start());
-        let lacks_tail = reader.log_end() < parts.high_watermark || reader.damaged_tail().is_some();
+        let has_damaged_tail = reader.damaged_tail().is_some();
+        let lacks_tail = reader.log_end() < parts.high_watermark || has_damaged_tail;
         let mirror = PublishedMirrorState::new(parts.settings.mirror.state);
         Self {
             at: parts.at,
@@ -158,6 +161,7 @@ impl Partition {
             has_followers: AtomicBool::new(false),
             is_joining: AtomicBool::new(false),
             lacks_tail: AtomicBool::new(lacks_tail),
+            had_damaged_tail: AtomicBool::new(has_damaged_tail),
             has_caught_up: AtomicBool::new(false),
             follower_read_epoch: AtomicI32::new(i32::MIN),
             isr_requests: parts.isr_requests,

@@ -199,6 +199,9 @@ impl Partition {
         let readable_end = readable_end(request.isolation, last_stable_offset, high_watermark);
         let wanted =
             request.offset < readable_end && (request.bytes_max > 0 || request.at_least_one);
+        if wanted && request.from != ReadFrom::AnyReplica {
+            self.check_is_current()?;
+        }
         let (read, remote) = match wanted.then(|| read(readable_end)).transpose() {
             Ok(read) => (read, None),
             Err(error) => {
