@@ -190,7 +190,7 @@ impl fmt::Display for Ailment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::HangingDisk(Some(path)) => {
-                write!(f, "the disk of {path} hangs: a write or sync takes more than 2 s; check the disk")
+                write!(f, "the disk of {path} hangs: a write or sync takes more than 2 s; check the disk, unless file operations wait for descriptors")
             }
             Self::HangingDisk(None) => f.write_str(
                 "no thread has been free to serve clients for 2 s; check whether a disk hangs",
