@@ -35,7 +35,7 @@ pub struct ClusterProblem {
     pub broker: Option<BrokerId>,
     /// A message for people.
     pub message: String,
-    /// What to do about it.
+    /// The steps that solve the problem.
     pub remedy: Option<String>,
     /// Up to 1,000 of the affected topics that the user may describe.
     pub topics: Vec<String>,

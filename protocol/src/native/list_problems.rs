@@ -30,7 +30,7 @@ message! {
         pub broker: Option<BrokerId>,
         /// A message for people.
         pub message: String,
-        /// What to do about it.
+        /// The steps that solve the problem.
         pub remedy: String,
         /// Up to 1,000 of the affected topics that the user may describe.
         pub topics: Vec<String>,

@@ -23,7 +23,7 @@ const LAYERS: &[(&str, Layers)] = &[
             "recovery",
         ],
     ),
-    ("broker/base/src/", &["config", "metrics transport"]),
+    ("broker/base/src/", &["config problems", "metrics transport"]),
     ("broker/remote/src/", &["store", "backend objects", "cache"]),
     ("broker/partition/src/", &["state disk", "driver", "background"]),
     (
