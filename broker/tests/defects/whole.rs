@@ -88,9 +88,9 @@ fn partition_without_its_folder_is_offline_unless_defective() {
         machine.stop_broker();
         machine.disk.remove_folder(&folder).unwrap();
         machine.start_broker();
+        demand(!machine.disk.exists(&folder), "the folder was created again")?;
         let offline = machine.broker().offline_partitions();
         demand(offline.len() == 1, format!("offline are {offline:?}"))?;
-        demand(!machine.disk.exists(&folder), "the folder was created again")?;
         demand(machine.try_publish(0, "into the void").is_err(), "a lost partition accepts records")
     }
     let defects = [(Defect::RecreateMissingFolder, "the folder was created again")];
