@@ -14,7 +14,7 @@ use super::checksum_entry::ListedBatch;
 use super::checksum_list::{ANY, BLOCK_BYTES, ChecksumList};
 use crate::fs::{File, Resident};
 
-/// What the list knows about a batch.
+/// The result of comparing a batch with the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Listing {
     /// The log has written this batch.

@@ -21,7 +21,9 @@ impl LogReader {
     pub(super) fn save_due_checksums(&self) {
         let segments = self.shared.segments.load_full();
         let Some((active, closed)) = segments.as_slice().split_last() else { return };
-        closed.iter().for_each(|segment| self.save_checksums_of(segment));
+        for segment in closed {
+            self.save_checksums_of(segment);
+        }
         if active.visible() <= SMALL_BYTES_MAX
             || active.checksums().unsaved_count() >= BLOCK_ENTRIES
         {

@@ -39,7 +39,7 @@ fn lose_segments(lost: &[usize]) {
 #[test]
 fn lost_first_segment_is_no_deletion() {
     assert_caught(&[(Defect::TakeGapForDeletion, "without a command or retention")], |_| {
-        lose_segments(&[0])
+        lose_segments(&[0]);
     });
 }
 
