@@ -46,7 +46,7 @@ impl Part {
         format!("{:.<bytes$}", format!("{self}:{number}"))
     }
 
-    fn record<'a>(self, key: &'a str, number: i64) -> Record<'a> {
+    fn record(self, key: &str, number: i64) -> Record<'_> {
         Record::to(self.topic).partition(self.index).key(key).timestamp(time(number))
     }
 }

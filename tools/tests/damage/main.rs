@@ -13,7 +13,7 @@
 //!
 //! `CELLS` selects cells by words of their names, or `all`; without it a sample runs. `SEED` chooses
 //! the sample, and the files and sectors. `THALWEG` names another binary. `PATIENCE` has the seconds for
-//! which a scene may wait.
+//! which a scene may wait. `CLUSTERS` is the number of sites with three brokers.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -49,11 +49,8 @@ fn damaged_files_heal_or_are_named() {
         words: std::env::var("CELLS").ok().filter(|words| !words.is_empty()),
     };
     // A site mostly waits for elections and timers.
-    let sites = if selection.is_sample() {
-        [(Size::Three, 2), (Size::One, 1)]
-    } else {
-        [(Size::Three, 3), (Size::One, 1)]
-    };
+    let clusters = number("CLUSTERS").unwrap_or(if selection.is_sample() { 2 } else { 3 });
+    let sites = [(Size::Three, clusters), (Size::One, 1)];
     let table = Mutex::new(Table::default());
     std::thread::scope(|scope| {
         for (size, count) in sites.into_iter().filter(|(size, _)| selection.may_include(*size)) {

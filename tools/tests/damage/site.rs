@@ -226,7 +226,7 @@ impl Site {
                     match victim.damage(&paths, cell.damage, &mut selection.random(&cell)) {
                         None => table.lock().unwrap().offer(&cell, Entry::Unchanged),
                         Some(_) if cell.is_exempt() => {
-                            table.lock().unwrap().set(&cell, Entry::Exempt)
+                            table.lock().unwrap().set(&cell, Entry::Exempt);
                         }
                         Some(change) => candidates.push(Candidate { cell, part, change }),
                     }
