@@ -50,7 +50,7 @@ fn damaged_files_heal_or_are_named() {
     };
     // A site mostly waits for elections and timers.
     let clusters = number("CLUSTERS").unwrap_or(if selection.is_sample() { 2 } else { 3 });
-    let sites = [(Size::Three, clusters), (Size::One, 1)];
+    let sites = [(Size::Three, clusters), (Size::One, if selection.is_sample() { 1 } else { 2 })];
     let table = Mutex::new(Table::default());
     std::thread::scope(|scope| {
         for (size, count) in sites.into_iter().filter(|(size, _)| selection.may_include(*size)) {

@@ -20,6 +20,7 @@ fn stopped() -> SimDisk {
     let directory = "10203040-5060-4070-8090-a0b0c0d0e0f0".parse().unwrap();
     let identity = Identity { node: owner().node, directory, cluster: owner().cluster };
     disk.create_folder(Path::new(DIR)).unwrap();
+    disk.sync_folder(Path::new("/")).unwrap();
     checkpoint::replace_file(&disk, &path(FILES[0]), identity.encode().as_bytes()).unwrap();
     let dir = open(&disk).unwrap();
     dir.keep_mark(MARK).unwrap();
