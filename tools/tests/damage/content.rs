@@ -99,8 +99,9 @@ pub async fn write_round(client: &Client, round: i64, groups: &mut Groups) {
             register_schema(&admin, &format!("round{round}number{number}")).await;
         }
     };
-    let commits = commit_offsets(&admin, round, groups);
-    tokio::join!(produce(client, round), transact(client, round), commits, schemas);
+    tokio::join!(produce(client, round), transact(client, round), schemas);
+    // A commit beyond the log end is refused.
+    commit_offsets(&admin, round, groups).await;
     if round == LAST_ROUND {
         for part in Part::of(PLAIN) {
             // Inside the second segment.
