@@ -11,6 +11,10 @@ use crate::script::{A, B, C, REPLICAS, Script, WHILE};
 
 const RETENTION: Duration = Duration::from_secs(8);
 const MONTH_MS: i64 = 30 * 24 * 60 * 60 * 1_000;
+
+/// Too little to expire the producer, which would break another invariant first.
+const MINUTES_MS: i64 = 40 * 60 * 1_000;
+
 const TOO_EARLY: &str = "deleted too early";
 
 impl Script {
@@ -104,7 +108,7 @@ fn leader_that_starts_ahead_deletes_nothing() {
         let mut script = Script::with_retention();
         script.commit();
         script.kill(A);
-        script.world.set_clock(A, MONTH_MS);
+        script.world.set_clock(A, MINUTES_MS);
         script.restart(A);
         script.lead_on(A);
         script.retain_for(2 * WHILE);
@@ -117,7 +121,7 @@ fn records_of_a_clock_behind_are_kept_in_full() {
     for restarts in [false, true] {
         assert_caught(&[(Defect::StampByOwnClock, TOO_EARLY)], |_| {
             let mut script = Script::with_retention();
-            script.world.set_clock(A, -MONTH_MS);
+            script.world.set_clock(A, -MINUTES_MS);
             if restarts {
                 script.restart(A);
                 script.lead_on(A);
