@@ -113,9 +113,9 @@ impl ClockWatch {
         let clock = &self.options.clock;
         let started = clock.now();
         let mut compared = Monotonic::ZERO;
-        let mut shown = None;
+        let mut shown: Option<ExpiryPause> = None;
         loop {
-            let is_starting = clock.now().since(started) < START_MAX;
+            let is_starting = shown.is_none() && clock.now().since(started) < START_MAX;
             let pause = clock.pause().filter(|it| !is_starting || *it != ExpiryPause::Unconfirmed);
             self.show(pause, shown);
             shown = pause;
