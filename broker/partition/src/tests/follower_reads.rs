@@ -57,16 +57,18 @@ fn consumer_of_a_follower_waits_for_the_commit() {
 
 #[test]
 fn consumer_of_a_follower_learns_that_its_role_ends() {
-    let endings: [fn(&Node); 2] =
-        [|node| node.partition.resign(), |node| node.partition.delete().unwrap()];
-    for end in endings {
+    for (is_deleted, refusal) in [(false, NOT_LEADER), (true, Err(ErrorCode::LeaderNotAvailable))] {
         let (_leader, follower) = committed(1);
         assert_eq!(read(&follower, &request(1)), Ok(false));
         let reader = Reader::new(vec![follower.partition.clone()]);
         assert!(reader.changed().now_or_never().is_none());
-        end(&follower);
+        if is_deleted {
+            follower.partition.delete().unwrap();
+        } else {
+            follower.partition.resign();
+        }
         assert!(reader.changed().now_or_never().is_some());
-        assert_eq!(read(&follower, &request(1)), NOT_LEADER);
+        assert_eq!(read(&follower, &request(1)), refusal);
     }
 }
 

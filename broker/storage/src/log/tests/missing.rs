@@ -190,7 +190,8 @@ fn reset_lowers_the_recorded_start() {
 /// A follower truncates, or takes a new copy, while its first segment is still missing.
 #[test]
 fn interrupted_truncation_explains_no_lost_start() {
-    let changes: [fn(&mut Log) -> Result<(), LogError>; 2] =
+    type Change = fn(&mut Log) -> Result<(), LogError>;
+    let changes: [Change; 2] =
         [|log| log.truncate(offset(15), NOW).map(drop), |log| log.reset(offset(0), NOW)];
     for change in changes {
         for nth in 1.. {
