@@ -188,6 +188,8 @@ async fn close_during_a_leave_reports_the_failed_commit_of_that_leave() {
         sleep(TICK).await;
         if !is_closed_first {
             outcome = Some(world.close().await);
+            // The worker must get the command before the response that ends the leave.
+            sleep(TICK).await;
         }
         world.answer_heartbeat(MemberEpoch::LEAVE, None).await;
         let outcome = outcome.unwrap().await.unwrap();
