@@ -300,6 +300,10 @@ fn recover(
     let segments = Segments::new(segments);
     let mut epochs = stored.continued_by(&tail_epochs, log_end);
     epochs.trim_below(log_start);
+    if start.reset.is_some() && log_start == log_end {
+        // The reset may have removed the last batches before the earlier ones, whose epoch is then not the last.
+        epochs = EpochTable::new();
+    }
     Ok(Recovered { segments, log_start, log_end, epochs, suspects, names_synced, report })
 }
 

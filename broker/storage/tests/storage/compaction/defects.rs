@@ -5,7 +5,7 @@ use thalweg_foundation::defects::Defect;
 use super::world::World;
 use crate::lives::{assert_breaks, lives};
 
-/// A crash or a replay has torn data that recovery takes for synced.
+/// A crash has torn data that recovery takes for synced.
 const TORN: &str = "damage was found where there is none";
 
 #[test]
@@ -50,5 +50,5 @@ fn empty_batch_across_epochs() {
 
 #[test]
 fn keep_journal_entries() {
-    assert_breaks(Defect::KeepJournalEntries, TORN, lives::<World>);
+    assert_breaks(Defect::KeepJournalEntries, "but everything below", lives::<World>);
 }
