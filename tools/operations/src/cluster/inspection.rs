@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use thalweg_client::{
-    Admin, BrokerId, ClusterSurvey, DescribedBroker, Moves, ReplicatedTopic, VoterAttendance,
+    Admin, BrokerId, ClusterSurvey, DescribedBroker, Moves, OfflineReplica, ReplicatedTopic,
+    VoterAttendance,
 };
 
+use super::older_brokers;
 use super::progress::{CatchUp, catch_up};
 use crate::broker_state::BrokerState;
 use crate::failure::Failure;
@@ -13,6 +15,9 @@ use crate::health::{self, Health, attendance};
 
 /// The time between two samples from which the speed of lagging replicas is computed.
 const SAMPLE: Duration = Duration::from_millis(500);
+
+/// From this metadata version on, all brokers list their own problems.
+const LISTS_PROBLEMS_SINCE: u16 = 6;
 
 /// The state of a cluster.
 #[derive(Clone, Debug)]
@@ -40,13 +45,17 @@ impl Inspection {
 /// Asks all brokers. While replicas lag, measuring their speed takes half a second.
 pub async fn inspect(admin: &Admin) -> Result<Inspection, Failure> {
     let survey = admin.survey().await?;
-    let (health, behind, voters, moves) = tokio::join!(
+    let (mut health, lagging, voters, moves) = tokio::join!(
         Box::pin(health::find(&survey)),
         look_twice(&survey),
         attendance(&survey),
         moves(&survey)
     );
-    Ok(Inspection { survey, health, behind: behind?, voters: voters?, moves })
+    let (behind, offline) = lagging?;
+    if survey.cluster.metadata_version < LISTS_PROBLEMS_SINCE {
+        older_brokers::complete(&mut health, &survey, &offline).await;
+    }
+    Ok(Inspection { survey, health, behind, voters: voters?, moves })
 }
 
 /// The moves, if a controller can report them. The rest of the status must not depend on it.
@@ -57,19 +66,21 @@ async fn moves(survey: &ClusterSurvey) -> Option<Moves> {
     survey.admin.describe_moves().await.ok()
 }
 
-/// Takes two samples and returns the brokers with lagging replicas.
-async fn look_twice(survey: &ClusterSurvey) -> Result<Vec<CatchUp>, Failure> {
+/// Takes two samples and returns the brokers with lagging replicas, and the offline replicas among those.
+async fn look_twice(
+    survey: &ClusterSurvey,
+) -> Result<(Vec<CatchUp>, Vec<OfflineReplica>), Failure> {
     let admin = &survey.admin;
     if survey.cluster.brokers.len() <= 1 {
-        return Ok(Vec::new());
+        return Ok((Vec::new(), Vec::new()));
     }
     let first = admin.describe_replicas(None, true).await?;
     if first.is_empty() {
-        return Ok(Vec::new());
+        return Ok((Vec::new(), Vec::new()));
     }
     tokio::time::sleep(SAMPLE).await;
     let second: Vec<ReplicatedTopic> = admin.describe_replicas(None, true).await?;
     let names = second.iter().map(|topic| topic.name.clone()).collect();
     let offline = admin.offline_replicas(Some(names)).await?;
-    Ok(catch_up(&first, &second, SAMPLE, &offline))
+    Ok((catch_up(&first, &second, SAMPLE, &offline), offline))
 }

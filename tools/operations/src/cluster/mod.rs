@@ -7,6 +7,7 @@ mod drain;
 mod full_disks;
 mod inspection;
 mod moves;
+mod older_brokers;
 mod progress;
 mod status;
 mod versions;

@@ -9,6 +9,7 @@ mod raising;
 mod rolling;
 mod securing;
 mod starts;
+mod status;
 mod tiering;
 
 use std::path::{Path, PathBuf};

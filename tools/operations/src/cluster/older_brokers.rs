@@ -1,0 +1,65 @@
+//! The problems that brokers up to 0.3.0 do not list, but that their other answers reveal.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use thalweg_base::{Problem, ProblemKind};
+use thalweg_client::{ClusterSurvey, OfflineReplica, TopicListing};
+
+use crate::health::Health;
+use crate::values;
+
+/// The most partitions or topics that a message names.
+const NAMED_MAX: usize = 10;
+
+/// Adds the offline replicas and the topics with a single replica, unless `health` has them.
+pub(super) async fn complete(
+    health: &mut Health,
+    survey: &ClusterSurvey,
+    offline: &[OfflineReplica],
+) {
+    let unlisted = offline_replicas(health, offline);
+    health.problems.extend(unlisted.into_iter().map(Into::into));
+    let cluster = &survey.cluster;
+    let is_listed = health.warnings.iter().any(|warning| warning.is(ProblemKind::SingleReplica));
+    if cluster.brokers.len() > 1 && cluster.topics_with_one_replica > 0 && !is_listed {
+        let topics = survey.admin.list_topics().await.unwrap_or_default();
+        health.warnings.extend(single_replicas(topics).map(Into::into));
+    }
+}
+
+/// An entry for each broker whose offline replicas `health` lacks.
+fn offline_replicas(health: &Health, offline: &[OfflineReplica]) -> Vec<Problem> {
+    let listed = health.problems.iter().filter(|problem| problem.is(ProblemKind::ReplicasOffline));
+    let listed: Vec<_> = listed.filter_map(|problem| problem.broker).collect();
+    let mut by_broker: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for replica in offline.iter().filter(|replica| !listed.contains(&replica.broker.get())) {
+        by_broker.entry(replica.broker).or_default().push(replica);
+    }
+    let problems = by_broker.into_iter().filter_map(|(broker, replicas)| {
+        let count = values::count(replicas.len(), "replica");
+        let names = named(replicas.iter().map(|it| format!("{}:{}", it.topic, it.partition)));
+        let reason = &replicas.first()?.reason;
+        let message = format!("{count} offline on broker {broker}: {names}: {reason}");
+        let topics: BTreeSet<_> = replicas.iter().map(|replica| replica.topic.clone()).collect();
+        let problem = Problem::new(ProblemKind::ReplicasOffline, message);
+        Some(problem.of_broker(broker).with_topics(topics))
+    });
+    problems.collect()
+}
+
+fn single_replicas(topics: Vec<TopicListing>) -> Option<Problem> {
+    let single = topics.into_iter().filter(|it| it.replication_factor == 1 && !it.internal);
+    let single: Vec<_> = single.map(|topic| topic.name).collect();
+    if single.is_empty() {
+        return None;
+    }
+    let names = named(single.iter().cloned());
+    let message = format!("a single replica, which would be lost with its disk: {names}");
+    Some(Problem::new(ProblemKind::SingleReplica, message).with_topics(single))
+}
+
+fn named(names: impl ExactSizeIterator<Item = String>) -> String {
+    let more = names.len().saturating_sub(NAMED_MAX);
+    let named = names.take(NAMED_MAX).collect::<Vec<_>>().join(", ");
+    if more == 0 { named } else { format!("{named} and {more} more") }
+}

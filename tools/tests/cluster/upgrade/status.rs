@@ -1,0 +1,34 @@
+//! The commands of this build describe a cluster of the earlier release.
+
+use thalweg_harness::until;
+
+use super::{old_has_operations, old_program};
+use crate::brokers::{Cluster, folder_of, in_sync, voters};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the earlier release"]
+async fn status_names_what_older_brokers_do_not_list() {
+    let mut cluster = Cluster::start_release(&old_program());
+    let admin = cluster.client().admin();
+    voters(&admin).await;
+    cluster.run(&["topic", "create", "lonely", "-p", "1", "--replication-factor", "1"]).good();
+    let status = cluster.run(&["cluster", "status"]).good().stdout;
+    assert!(status.contains("would be lost with its disk: lonely"), "{status}");
+    // Release 0.1.0 does not report its offline replicas.
+    if !old_has_operations() {
+        return;
+    }
+
+    cluster.run(&["topic", "create", "events", "-p", "1"]).good();
+    in_sync(&admin, "events").await;
+    cluster.broker(0).run_with(&["produce", "events"], b"kept\n").good();
+    cluster.stop_one(2);
+    std::fs::remove_dir_all(folder_of(cluster.data(2), "events")).unwrap();
+    cluster.start_one(2);
+    until("the status names the replica", || {
+        let status = cluster.run(&["cluster", "status"]).stdout;
+        let is_named = status.contains("1 replica offline on broker 3: events:0");
+        if is_named { Ok(()) } else { Err(status) }
+    })
+    .await;
+}
