@@ -31,6 +31,8 @@ pub struct Cluster {
     settings: Vec<String>,
     /// The configuration file of all brokers of this build.
     config: Option<PathBuf>,
+    /// The configuration file of the brokers of another release.
+    release_config: Option<PathBuf>,
     /// The keys with which clients and commands log in, if the brokers require that.
     keys: Option<Keys>,
     /// One for each broker, or none.
@@ -93,6 +95,7 @@ impl Cluster {
             files,
             settings: settings.iter().map(ToString::to_string).collect(),
             config: None,
+            release_config: None,
             keys: None,
             shims,
             programs: vec![program.map(Path::to_owned); BROKERS],
@@ -108,9 +111,14 @@ impl Cluster {
         self.programs[place] = program.map(Path::to_owned);
     }
 
-    /// Chooses the configuration file for the next starts of all brokers.
+    /// Chooses the configuration file for the next starts of the brokers of this build.
     pub fn configure(&mut self, config: PathBuf) {
         self.config = Some(config);
+    }
+
+    /// Chooses the configuration file for the next starts of the brokers of another release.
+    pub fn configure_release(&mut self, config: PathBuf) {
+        self.release_config = Some(config);
     }
 
     /// Lets clients and commands log in as the admin of brokers that have the settings of these keys.
@@ -160,8 +168,10 @@ impl Cluster {
             // Tests fail the same broker again and again. Another release may not know these settings.
             command.args(["--set", "quarantine_ms=0"]);
             command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
-            command.args(self.config.iter().flat_map(|file| [Path::new("--config"), file]));
         }
+        let config =
+            if self.programs[place].is_none() { &self.config } else { &self.release_config };
+        command.args(config.iter().flat_map(|file| [Path::new("--config"), file]));
         if place != CONTROLLER {
             command.args(["--join", &self.network.address(CONTROLLER)]);
         }

@@ -76,6 +76,7 @@ async fn tiering_works_after_an_upgrade() {
     let new = new.config("segment.bytes", "16384").config("max.message.bytes", "8192");
     topic.admin.create_topic(new).await.unwrap();
     if old_version() >= TIERING_SINCE {
+        cluster.configure_release(bucket.path("broker.toml"));
         archive_with_both_releases(&mut cluster, &topic, &old).await;
     } else {
         refuse_with_both_releases(&mut cluster, &topic, &old).await;
