@@ -176,40 +176,56 @@ async fn lost_log_counts_only_after_a_rebuild() {
     let topic = topic_on(&client, &[2, 3], &[]).await;
     partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
     publish_value(&client, &topic, "kept").await;
-    for loses_folder in [true, false] {
-        assert!(cluster.stop_broker(2));
-        let folder = folder_of(&cluster.config(2).data_dirs[0], &topic);
-        if loses_folder {
-            std::fs::remove_dir_all(folder).unwrap();
-        } else {
-            empty(&folder);
-        }
-        let mut config = cluster.config(2);
-        config.http_address = Some(Address::new("127.0.0.1", 0));
-        cluster.start_with(2, config);
-        let is_named = |ready: &str| ready.contains("thalweg cluster rebuild 2");
-        until_async("/readyz names the partition", async || {
-            let (status, ready) = cluster.get(2, "/readyz").await;
-            status == 200 && is_named(&ready)
-        })
-        .await;
+    assert!(cluster.stop_broker(2));
+    let folder = folder_of(&cluster.config(2).data_dirs[0], &topic);
+    std::fs::remove_dir_all(folder).unwrap();
+    let mut config = cluster.config(2);
+    config.http_address = Some(Address::new("127.0.0.1", 0));
+    cluster.start_with(2, config);
+    let is_named = |ready: &str| ready.contains("thalweg cluster rebuild 2");
+    until_async("/readyz names the partition", async || {
+        let (status, ready) = cluster.get(2, "/readyz").await;
+        status == 200 && is_named(&ready)
+    })
+    .await;
 
-        assert!(cluster.stop_broker(3));
-        let nobody = |it: &DescribedPartition| it.leader.get() < 0 && it.isr == [BrokerId::new(3)];
-        partition_until(&client, &topic, "without a leader", nobody).await;
-        cluster.start_broker(3);
-        partition_until(&client, &topic, "led again", |it| it.leader.get() == 3).await;
+    assert!(cluster.stop_broker(3));
+    let nobody = |it: &DescribedPartition| it.leader.get() < 0 && it.isr == [BrokerId::new(3)];
+    partition_until(&client, &topic, "without a leader", nobody).await;
+    cluster.start_broker(3);
+    partition_until(&client, &topic, "led again", |it| it.leader.get() == 3).await;
 
-        let ordered = within(client.admin().rebuild_replicas(BrokerId::new(2))).await.unwrap();
-        assert_eq!((ordered.replicas, ordered.without_copy), (1, 0));
-        partition_until(&client, &topic, "in sync on both again", |it| it.isr.len() == 2).await;
-        until_async("/readyz no longer names the partition", async || {
-            !is_named(&cluster.get(2, "/readyz").await.1)
-        })
-        .await;
-    }
+    let ordered = within(client.admin().rebuild_replicas(BrokerId::new(2))).await.unwrap();
+    assert_eq!((ordered.replicas, ordered.without_copy), (1, 0));
+    partition_until(&client, &topic, "in sync on both again", |it| it.isr.len() == 2).await;
+    until_async("/readyz no longer names the partition", async || {
+        !is_named(&cluster.get(2, "/readyz").await.1)
+    })
+    .await;
     assert!(cluster.stop_broker(3));
     partition_until(&client, &topic, "led by the new log", |it| it.leader.get() == 2).await;
+    assert_eq!(read_values(&client, &topic, 1).await, ["kept"]);
+}
+
+/// The folder tells that records are missing, so no command is needed.
+#[tokio::test]
+async fn emptied_log_counts_only_after_it_is_copied() {
+    let mut cluster = Cluster::start_with_sole_controller(3);
+    let client = cluster.client_of(1);
+    let topic = topic_on(&client, &[2, 3], &[]).await;
+    partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
+    publish_value(&client, &topic, "kept").await;
+    assert!(cluster.stop_broker(2));
+    empty(&folder_of(&cluster.config(2).data_dirs[0], &topic));
+    assert!(cluster.stop_broker(3));
+    cluster.start_broker(2);
+    let nobody = |it: &DescribedPartition| it.leader.get() < 0 && it.isr == [BrokerId::new(3)];
+    partition_until(&client, &topic, "without a leader", nobody).await;
+
+    cluster.start_broker(3);
+    partition_until(&client, &topic, "in sync on both again", |it| it.isr.len() == 2).await;
+    assert!(cluster.stop_broker(3));
+    partition_until(&client, &topic, "led by the copied log", |it| it.leader.get() == 2).await;
     assert_eq!(read_values(&client, &topic, 1).await, ["kept"]);
 }
 

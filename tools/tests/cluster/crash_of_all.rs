@@ -58,8 +58,18 @@ fn consume(cluster: &Cluster, topic: &str) -> String {
     cluster.run(&["consume", topic, "--from", "beginning", "--timeout", "2m"]).good().stdout
 }
 
-/// Changes the bytes of the topic's segment on one disk.
+/// Changes the bytes of the topic's segment on one disk, and removes the list of checksums that would reveal the change.
 fn damage(cluster: &Cluster, place: usize, change: impl FnOnce(&mut Vec<u8>)) {
+    damage_listed(cluster, place, change);
+    let list = folder_of(cluster.data(place), TOPIC).join(format!("{:020}.checksums", 0));
+    // The list is written a moment after the batches.
+    if list.exists() {
+        fs::remove_file(list).unwrap();
+    }
+}
+
+/// Changes only the bytes of the topic's segment on one disk.
+fn damage_listed(cluster: &Cluster, place: usize, change: impl FnOnce(&mut Vec<u8>)) {
     let segment = folder_of(cluster.data(place), TOPIC).join(format!("{:020}.log", 0));
     let mut bytes = fs::read(&segment).unwrap();
     change(&mut bytes);
@@ -206,6 +216,29 @@ async fn only_an_intact_log_leads_without_comparison() {
     assert_eq!(command[2], "events:0");
     let elect = ["cluster", "elect", "events:0", "--leader", "1"];
     cluster.run(&elect).failed(1, &["compare their logs", "--unclean"]);
+    cluster.start_one(1);
+    in_sync(&admin, TOPIC).await;
+    assert_eq!(consume(&cluster, TOPIC), "first\nlast\n");
+}
+
+/// The list of checksums reveals the loss, so the replica cannot be elected.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
+async fn log_that_knows_of_its_loss_does_not_lead() {
+    let (mut cluster, admin) = start(&[NO_CHECKPOINTS]).await;
+    produce(&mut cluster, TOPIC, "first\n");
+    cluster.stop_one(2);
+    produce(&mut cluster, TOPIC, "last\n");
+    cluster.kill(1);
+    cluster.kill(VICTIM);
+    damage_listed(&cluster, VICTIM, remove_last_batch);
+    cluster.start_together(&[VICTIM, 2]);
+    for text in ["records are missing or damaged", "in the cluster: may lead"] {
+        until(text, || cluster.log(VICTIM).contains(text)).await;
+    }
+    cluster
+        .run(&["cluster", "elect", "events:0", "--leader", "1"])
+        .failed(1, &["may lack committed"]);
     cluster.start_one(1);
     in_sync(&admin, TOPIC).await;
     assert_eq!(consume(&cluster, TOPIC), "first\nlast\n");
