@@ -12,7 +12,8 @@
 //! ```
 //!
 //! A disputed batch cannot be read until another replica has decided (`compaction/repair.rs`), or
-//! a leader that has no replica to ask.
+//! a leader that has no replica to ask. Batches right before damage are no witnesses: the empty
+//! batches of another compacted log may differ from ours only in their epoch.
 
 use std::io;
 use std::ops::{ControlFlow, Range};
@@ -29,6 +30,9 @@ use crate::log::Log;
 use crate::read::{LogReader, visit};
 use crate::segment::{BadRange, PartitionDir, Segment};
 use crate::state::{EPOCH_FILE, EpochTable};
+
+/// The most that one misdirected write of a disk replaces.
+const SECTOR_BYTES_MAX: usize = 4096;
 
 /// The content of the epoch file.
 #[derive(Debug)]
@@ -198,7 +202,9 @@ impl LogReader {
                 != epochs.epoch_at(batch.last_offset());
             let has_valid_checksum = self.has_valid_checksum_at(offset)?;
             if has_valid_checksum && (is_split || verdict == Verdict::FileDamaged) {
-                return Ok(true);
+                let Some(run) = self.run_before_damage(batch)? else { return Ok(true) };
+                contradicting.extend(run.into_iter().map(|batch| (batch, false)));
+                continue;
             }
             contradicting.push((batch, has_valid_checksum && verdict == Verdict::Disputed));
         }
@@ -210,6 +216,24 @@ impl LogReader {
             }
         }
         Ok(false)
+    }
+
+    /// The batches from `first` on that contradict the file, if damage follows them within one sector. They are then
+    /// from another log, and are no witnesses against the file.
+    fn run_before_damage(&self, first: BatchHeader) -> Result<Option<Vec<BatchHeader>>, ReadError> {
+        let mut run = vec![first];
+        let mut last = first;
+        let mut bytes = first.total_bytes();
+        while bytes <= SECTOR_BYTES_MAX && last.next_offset() < self.log_end() {
+            match self.witness(last.next_offset())? {
+                Some((_, Witness { agrees: true, .. })) => break,
+                Some((next, _)) if self.has_valid_checksum_at(next.base_offset)? => last = next,
+                _ => return Ok(Some(run)),
+            }
+            run.push(last);
+            bytes += last.total_bytes();
+        }
+        Ok(None)
     }
 
     /// The batch that contains `offset`, unless it is deleted or known to be damaged.

@@ -207,3 +207,28 @@ fn start_forgets_the_entries_of_lost_batches() {
     it.restart(BATCHES, |disk| disk.crash(Crash::seeded(1)));
     assert_eq!(it.bases().len(), 100);
 }
+
+/// Equal batches have equal checksums, whatever their epochs are.
+#[test]
+fn foreign_sector_does_not_replace_the_epochs() {
+    let filled = |epoch, later_records| {
+        let mut it = Fixture::new();
+        for records in [1, 1, 1, later_records, later_records, later_records] {
+            it.log().append(&batch(records, 40), LeaderEpoch::new(epoch), NOW).unwrap();
+        }
+        it.reader().sync().unwrap();
+        it
+    };
+    let mut it = filled(4, 9);
+    let other = filled(2, 8);
+    let mut sector = [0; 512];
+    other.disk.open(&other.path(0, FileKind::Log)).unwrap().read_at(0, &mut sector).unwrap();
+    it.disk.open(&it.path(0, FileKind::Log)).unwrap().write_at(0, &[&sector]).unwrap();
+
+    let report = it.reopen(30);
+    assert!(!report.has_corrected_epochs, "{report:?}");
+    for number in 0..4 {
+        assert_eq!(it.reader().epoch_at(offset(number)), Some(LeaderEpoch::new(4)));
+        assert!(matches!(it.read(number), Err(ReadError::Corrupt { .. })), "offset {number}");
+    }
+}
