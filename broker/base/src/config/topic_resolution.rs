@@ -21,6 +21,12 @@ impl TopicConfig {
         config
     }
 
+    /// The values of the settings that decide which records are kept, by name.
+    pub fn retention(&self) -> BTreeMap<String, String> {
+        let keys = ["cleanup.policy", "retention.bytes", "retention.ms"].into_iter();
+        keys.filter_map(|key| Some((key.to_owned(), self.text(key)?))).collect()
+    }
+
     pub fn is_mirror(&self) -> bool {
         self.mirror.state == MirrorState::Mirror
     }

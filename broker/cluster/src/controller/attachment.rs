@@ -1,6 +1,7 @@
 //! Attaches the store to a cluster that has lost metadata, was restored, or is new.
 //!
 //! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its settings or are created.
+//!    They keep the retention that was in force, whatever this cluster's defaults are.
 //!    If that may cost the cluster records of its own, the order must accept the loss.
 //! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are compared as after a recovery.
 //! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it then writes a catalog with a
@@ -9,6 +10,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use thalweg_base::config::TopicOverrides;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::EPOCHS_SKIPPED;
 use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
@@ -20,7 +22,7 @@ use super::topic_settings::TopicSettings;
 use super::{Refusal, Rules, replicas};
 use crate::metadata::catalog::Catalog;
 use crate::metadata::field::fields;
-use crate::metadata::image::{Factor, Image, Topic};
+use crate::metadata::image::{Configs, Factor, Image, Topic};
 use crate::metadata::record::{
     HeadsChanged, PartitionsAdded, Record, StoreClaimChanged, TopicCreated, TopicsGone,
 };
@@ -92,7 +94,7 @@ pub(crate) fn attach(
         if !order.discard_local {
             check_none_is_replaced(&attachment.replaced)?;
         }
-        adopt(&mut plan, catalog.image(), rules, &mut attachment)?;
+        adopt(&mut plan, catalog, rules, &mut attachment)?;
     }
     if attachment.is_changed {
         plan.change_partitions(
@@ -202,10 +204,12 @@ fn skip_epochs(topic: &Topic, catalog: Option<&Catalog>, draft: &mut PartitionDr
 
 fn adopt(
     plan: &mut Plan,
-    catalog: &Image,
+    catalog: &Catalog,
     rules: &Rules,
     attachment: &mut Attachment,
 ) -> Result<(), Refusal> {
+    let retention = catalog.retention_under(&rules.topic_defaults);
+    let catalog = catalog.image();
     let mut placement = Placement::new(plan.image());
     for stored in catalog.tiered_topics() {
         if plan.image().was_deleted(stored.id) {
@@ -216,7 +220,7 @@ fn adopt(
             plan.add(vec![empty_topic(plan.image(), stored)?])?;
             attachment.created.push(stored.name.clone());
         }
-        adopt_topic(plan, stored, rules, &mut placement)?;
+        adopt_topic(plan, stored, &retention, rules, &mut placement)?;
     }
     let image = plan.image();
     let is_news = |id: &TopicId| image.topic(*id).is_none() && !image.was_deleted(*id);
@@ -240,10 +244,11 @@ fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
     Ok(TopicCreated { topic: stored.id, name, internal: false, configs, partitions, factor }.into())
 }
 
-/// Gives a topic the partitions and the settings that it has in the catalog.
+/// Gives a topic the partitions and the settings that it has in the catalog, and the `retention` where it sets nothing.
 fn adopt_topic(
     plan: &mut Plan,
     stored: &Topic,
+    retention: &Configs,
     rules: &Rules,
     placement: &mut Placement,
 ) -> Result<(), Refusal> {
@@ -267,7 +272,10 @@ fn adopt_topic(
         plan.add(vec![PartitionsAdded { topic: stored.id, partitions }.into()])?;
     }
     let topic = find(plan)?;
-    let settings = TopicSettings::of(stored, &rules.topic_defaults);
+    let mut settings = TopicSettings::of(stored, &rules.topic_defaults);
+    let mut own = retention.clone();
+    own.extend(Configs::clone(&settings.sources.own));
+    settings.sources.own = TopicOverrides::stored(own);
     let configs = settings.to_stored(topic.replicas_min(), plan.image().metadata_version());
     plan.add(replicas::reconfigure(&topic, configs, rules))
 }

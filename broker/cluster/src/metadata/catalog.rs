@@ -1,16 +1,19 @@
 //! A catalog: the copy of the topics' metadata that the controller writes to the store.
 //!
-//! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids, heads, and its own name. It has no
-//! brokers, users or ACLs. Its heads are those that hold once it is written: all their objects count as saved.
+//! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids, heads, the defaults that decide how long
+//! records are kept, and its own name. It has no brokers, users or ACLs.
+//! Its heads are those that hold once it is written: all their objects count as saved.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_base::config::{Defaults, TopicConfig, TopicOverrides};
+use thalweg_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use thalweg_storage::Head;
 
+use super::cluster_settings::{ClusterSettings, SettingEdit};
 use super::entry_id::EntryId;
-use super::image::{Image, Topic};
+use super::image::{Configs, Image, Topic};
 use super::tiering::{CatalogName, KnownCatalog, StoreClaim, Tiering};
 use crate::log::stored::{decode_snapshot, encode_snapshot};
 use crate::log::stored_error::StoredError;
@@ -43,6 +46,7 @@ impl Catalog {
             names: Arc::clone(&image.names),
             deleted: Arc::clone(&image.deleted),
             partition_count: image.partition_count,
+            settings: Arc::new(retention_defaults(image)),
             tiering,
             ..Image::default()
         };
@@ -75,6 +79,24 @@ impl Catalog {
         &self.image
     }
 
+    /// Whether it has the defaults of its cluster. A catalog of 0.3.0 lacks them.
+    fn has_defaults(&self) -> bool {
+        !self.image.settings().defaults(BrokerId::NONE).topics.is_empty()
+    }
+
+    /// The settings with which a topic that sets nothing keeps its records under `defaults` as it did in the catalog's cluster.
+    /// If that is unknown, it keeps all records.
+    pub(crate) fn retention_under(&self, defaults: &TopicOverrides) -> Configs {
+        let stored = self.image.settings().defaults(BrokerId::NONE).topics;
+        let unlimited = [("retention.ms".to_owned(), "-1".to_owned())];
+        let former =
+            if self.has_defaults() { stored } else { TopicOverrides::stored(unlimited.into()) };
+        let current = retention_of(defaults);
+        let mut settings = retention_of(&former);
+        settings.retain(|name, value| current.get(name) != Some(value));
+        settings
+    }
+
     /// The leader epoch of a partition; `None` if the catalog lacks the partition.
     pub fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
         self.image.partition(at).map(|partition| partition.leader_epoch)
@@ -93,10 +115,28 @@ impl Catalog {
         let heads = image.tiering.heads().map(|(at, head)| (at, saved(head)));
         image.tiering.claim().written == Some(self.label)
             && self.image.deleted == image.deleted
+            && *self.image.settings == retention_defaults(image)
             && self.image.topics.len() == image.topics.len()
             && self.image.topics.values().zip(image.topics.values()).all(is_same)
             && self.image.tiering.heads().eq(heads)
     }
+}
+
+/// The settings that decide which records a topic keeps if it sets nothing.
+fn retention_of(defaults: &TopicOverrides) -> Configs {
+    TopicConfig::resolve(defaults, &Configs::new()).retention()
+}
+
+/// The defaults for retention that are in force, from the cluster and from the brokers' files, as settings of the cluster.
+fn retention_defaults(image: &Image) -> ClusterSettings {
+    let of_controller = image.settings().defaults(image.controller());
+    let in_force = image.settings().applied_defaults(&of_controller).topics();
+    let topics = TopicOverrides::stored(retention_of(&in_force));
+    let mut settings = ClusterSettings::default();
+    for (name, value) in (Defaults { auto_create_topics: None, topics }).entries() {
+        settings.apply(&SettingEdit { broker: BrokerId::NONE, name, value: Some(value) });
+    }
+    settings
 }
 
 const fn saved(head: Head) -> Head {

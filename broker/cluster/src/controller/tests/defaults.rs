@@ -13,13 +13,17 @@ const MINIMUM: &str = "topic_defaults.min.insync.replicas";
 const DURABILITY: &str = "topic_defaults.durability";
 
 impl Cluster {
-    fn set_default(&mut self, name: &str, value: Option<&str>) -> Result<(), Refusal> {
+    pub(super) fn set_default(&mut self, name: &str, value: Option<&str>) -> Result<(), Refusal> {
         let (name, value) = (name.to_owned(), value.map(str::to_owned));
         let edits = vec![SettingEdit { broker: BrokerId::NONE, name, value }];
         self.submit(&ControllerRequest::ChangeSettings { edits, validate_only: false }).map(drop)
     }
 
-    fn report_defaults(&mut self, broker: i32, entries: &[(&str, &str)]) -> Result<(), Refusal> {
+    pub(super) fn report_defaults(
+        &mut self,
+        broker: i32,
+        entries: &[(&str, &str)],
+    ) -> Result<(), Refusal> {
         let entries = entries.iter().chain(&[("auto_create_topics", "true")]).copied();
         let (broker_epoch, defaults) = (self.epoch(broker), Defaults::from_entries(entries));
         let (broker, defaults) = (id(broker), defaults.entries());

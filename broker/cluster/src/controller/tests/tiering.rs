@@ -1,5 +1,7 @@
 //! The heads of tiered partitions, catalogs, and attaching a store.
 
+use std::sync::Arc;
+
 use thalweg_base::config::TopicOverrides;
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
@@ -9,6 +11,8 @@ use thalweg_storage::object::{ObjectName, ObjectRef};
 
 use super::{Cluster, at, id, new_topic, registration, report, restored};
 use crate::controller::{NewTopic, recover, removal, replicas};
+use crate::log::stored::encode_snapshot;
+use crate::metadata::entry_id::EntryId;
 use crate::metadata::record::Record;
 use crate::{
     AttachOrder, Catalog, CatalogName, Configs, ControllerRequest, ControllerResponse, Extension,
@@ -179,6 +183,57 @@ fn take_over(cluster: &mut Cluster, newest: Option<&Catalog>) -> u64 {
     };
     cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
     cluster.image.tiering().next_catalog(name).unwrap()
+}
+
+const RETENTION: &str = "topic_defaults.retention.ms";
+
+/// The topic's own retention after a new cluster with these defaults has taken the store over.
+fn attached_retention(catalog: &Catalog, defaults: &[(&str, &str)]) -> [Option<String>; 2] {
+    let mut cluster = Cluster::of(3);
+    cluster.rules.has_store = true;
+    for (name, value) in defaults {
+        cluster.set_default(name, Some(value)).unwrap();
+    }
+    take_over(&mut cluster, Some(catalog));
+    let configs = &cluster.image.topic_named("t").unwrap().configs;
+    ["retention.ms", "retention.bytes"].map(|name| configs.get(name).cloned())
+}
+
+#[test]
+fn attached_topics_keep_the_retention_in_force() {
+    let own = |ms: &str| [Some(ms.to_owned()), None];
+    let mut original = tiered();
+    let (unset, _) = original.take_catalog(1);
+    assert_eq!(attached_retention(&unset, &[]), [None, None], "a default stays a default");
+    assert_eq!(attached_retention(&unset, &[(RETENTION, "5")]), own("604800000"));
+    let limited = attached_retention(&unset, &[("topic_defaults.retention.bytes", "5")]);
+    assert_eq!(limited, [None, Some("-1".to_owned())]);
+
+    original.report_defaults(2, &[(RETENTION, "-1")]).unwrap();
+    assert_eq!(attached_retention(&original.take_catalog(1).0, &[]), own("-1"));
+    original.set_default(RETENTION, Some("31536000000")).unwrap();
+    assert_eq!(attached_retention(&original.take_catalog(1).0, &[]), own("31536000000"));
+}
+
+#[test]
+fn other_default_for_retention_outdates_the_catalog() {
+    let mut cluster = tiered();
+    let catalog = cluster.begin_catalog(1);
+    assert!(cluster.confirm_catalog(&catalog));
+    assert!(catalog.is_current(&cluster.image));
+    cluster.set_default(RETENTION, Some("-1")).unwrap();
+    assert!(!catalog.is_current(&cluster.image));
+}
+
+#[test]
+fn catalog_without_defaults_keeps_all_records() {
+    let (catalog, _) = tiered().take_catalog(1);
+    // Release 0.3.0 has written no settings.
+    let mut image = catalog.image().clone();
+    image.settings = Arc::default();
+    let entry = EntryId { index: image.index(), term: image.term(), checksum: 0 };
+    let older = Catalog::decode(catalog.label().name, &encode_snapshot(&image, entry)).unwrap();
+    assert_eq!(attached_retention(&older, &[]), [Some("-1".to_owned()), None]);
 }
 
 #[test]
