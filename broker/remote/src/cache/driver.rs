@@ -19,7 +19,9 @@ use thalweg_storage::{LogSlice, Read, ReadError, TimedOffset};
 use tokio::time::{Instant, sleep};
 
 use super::early_trailers::EarlyTrailers;
-use super::ledger::{Claim, Ledger, Lookup, Position, Purpose, REQUEST_BYTES_MAX, Stage};
+use super::ledger::{
+    CHARGE_MIN, Claim, Ledger, Lookup, Position, Purpose, REQUEST_BYTES_MAX, Stage,
+};
 use super::misses::{Misses, POSITIONS_MAX};
 use crate::objects::{Chain, Objects, RemoteError, check_range};
 use crate::store::{Cause, Operation, Part, Store, StoreClient, StoreError};
@@ -32,6 +34,9 @@ const TRAILERS_DIVISOR: usize = 8;
 
 /// A run of blocks that one request reads ahead has at most this fraction of the memory.
 const RUN_DIVISOR: u64 = 16;
+
+/// The most trailers that are loaded ahead of one reader. A small object needs two requests in a row.
+const TRAILERS_AHEAD_MAX: u64 = 24;
 
 #[derive(Clone, Copy, Debug)]
 pub struct CacheRead {
@@ -292,7 +297,12 @@ impl Shared {
             // The reader will get the error when it arrives there.
             let Ok(trailer) = self.objects.find(&demand.chain, offset).await else { return };
             // Otherwise the requests would pause at the end of each object.
-            self.early_trailers.get_or_load(demand.chain, trailer.object.name.end);
+            let object = trailer.object;
+            let count = (window / object.batch_bytes.max(CHARGE_MIN)).clamp(1, TRAILERS_AHEAD_MAX);
+            let count = if trailer.blocks.len() > 1 { 1 } else { count };
+            for first in self.objects.uncached(&demand.chain, object.name.end, count).await {
+                self.early_trailers.get_or_load(demand.chain, first);
+            }
             let bytes = bytes.min(self.run_bytes_max);
             let run = self.claim_run(&demand, trailer.blocks_from(offset), bytes);
             if run.is_empty() {

@@ -26,7 +26,7 @@ const UNREAD_TIME_MAX: Duration = Duration::from_secs(10);
 const WAKE_TIME: Duration = Duration::from_millis(200);
 
 /// A smaller block counts with this size, which bounds the number of blocks.
-const CHARGE_MIN: u64 = 64 << 10;
+pub(super) const CHARGE_MIN: u64 = 64 << 10;
 
 /// Read-ahead grows to this number of requests, of at most `REQUEST_BYTES_MAX` each. The blocks of two of them are usually
 /// loaded and wait for their reader, so four requests are in flight.

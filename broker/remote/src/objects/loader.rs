@@ -89,6 +89,11 @@ impl Loader {
         loaded
     }
 
+    /// Whether the trailer is loaded or being loaded.
+    pub(super) fn has_trailer(&self, partition: TopicPartition, object: &ObjectRef) -> bool {
+        self.trailers.locked().loads.contains_key(&(partition, object.name))
+    }
+
     pub(super) async fn block(
         &self,
         trailer: &Trailer,

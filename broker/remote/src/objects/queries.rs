@@ -109,6 +109,20 @@ impl Objects {
         self.loader.trailer(chain.partition, object.expect("objects leave no gap")).await
     }
 
+    /// Looks at `count` objects from `from` on, and returns the first offset of each whose trailer is not cached.
+    pub(crate) async fn uncached(&self, chain: &Chain, from: Offset, count: u64) -> Vec<Offset> {
+        let mut walk = Walk::new(&self.loader, chain, from);
+        let mut offsets = Vec::new();
+        for _ in 0..count {
+            // The reader will get the error when it arrives there.
+            let Ok(Some(object)) = walk.next().await else { break };
+            if !self.loader.has_trailer(chain.partition, &object) {
+                offsets.push(object.name.first);
+            }
+        }
+        offsets
+    }
+
     /// Loads a block for this read alone. Brokers use the [`Cache`](crate::Cache).
     pub async fn read(&self, chain: &Chain, read: &BlockRead) -> Result<Read<LogSlice>, ReadError> {
         check_range(chain, read.from)?;

@@ -222,3 +222,18 @@ async fn damaged_block_names_the_next_good_offset() {
     assert_eq!(next_good(&bench.read(1).await.unwrap_err()), Some(2));
     bench.read(2).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn small_objects_are_read_ahead_together() {
+    let mut fixture = Fixture::new();
+    (0..1_000).for_each(|_| fixture.append(5, None));
+    fixture.upload(1, 1).unwrap();
+    assert_eq!(fixture.built.len(), 1_000);
+    fixture.store.set_delay(Duration::from_millis(30));
+    let bench = Bench { chain: fixture.chain(0), cache: fixture.cache(128 << 20), fixture };
+    let began = Instant::now();
+    for from in (0..2_000).step_by(2) {
+        assert_eq!(bench.read(from).await.unwrap().next().get(), from + 2);
+    }
+    assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
+}
