@@ -35,7 +35,7 @@ pub struct Sweep {
     /// Objects that the catalog lists, and that the store lacks.
     pub missing_objects: u64,
     pub unknown_folders: u64,
-    /// Why it has ended early, or skipped a partition.
+    /// Why it has ended early, or skipped a partition or an object.
     pub problem: Option<String>,
 }
 
@@ -153,8 +153,12 @@ impl Sweeper<'_> {
             let requests: Vec<_> =
                 keys.iter().map(|key| self.objects.store().delete(key)).collect();
             for deleted in join_all(requests).await {
-                deleted.map_err(|error| error.to_string())?;
-                self.result.deleted_objects += 1;
+                match deleted {
+                    Ok(()) => self.result.deleted_objects += 1,
+                    Err(error) if error.is_transient() => return Err(error.to_string()),
+                    // A retention policy of the bucket may hold only this object.
+                    Err(error) => self.result.problem = Some(error.to_string()),
+                }
             }
         }
         Ok(())

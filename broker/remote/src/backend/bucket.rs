@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::{ObjectStore, RetryConfig};
@@ -75,6 +75,8 @@ impl Setup<'_> {
             .with_http_connector(self.connector(&endpoint, None)?)
             .with_config(AmazonS3ConfigKey::S3Endpoint, endpoint)
             .with_virtual_hosted_style_request(false)
+            // A bucket with Object Lock demands a checksum. The signature needs this hash anyway.
+            .with_checksum_algorithm(Checksum::SHA256)
             .with_region(region)
             .with_bucket_name(self.name)
             .with_disable_bulk_delete(true)

@@ -24,18 +24,23 @@ impl Failure {
     pub(super) fn of_response(status: StatusCode, body: &[u8]) -> Self {
         let body = String::from_utf8_lossy(body);
         let code = body.split_once("<Code>").and_then(|(_, rest)| rest.split_once("</Code>"));
-        let is_word =
-            |code: &&str| code.len() <= 64 && code.chars().all(|it| it.is_ascii_alphanumeric());
+        let is_word = |code: &&str| {
+            code.len() <= 64 && code.chars().all(|it| it.is_ascii_alphanumeric() || it == '.')
+        };
         let code = code.map(|(code, _)| code).filter(is_word).unwrap_or_default();
         let cause = match (status.as_u16(), code) {
             (_, "NoSuchBucket" | "InvalidBucketName" | "ContainerNotFound") => Cause::NoBucket,
             (301 | 307, _) | (_, "AuthorizationHeaderMalformed") => Cause::WrongRegion,
+            (429 | 503, _) | (_, "KMS.ThrottlingException") => Cause::Throttled,
+            (400..500, _) if code.starts_with("KMS.") => Cause::KeyUnusable,
             (507, _) | (_, "QuotaExceeded" | "XMinioAdminBucketQuotaExceeded") => Cause::Full,
-            (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => Cause::Denied,
+            (_, "InvalidObjectState" | "BlobArchived" | "BlobBeingRehydrated") => Cause::Archived,
+            (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken" | "BlobImmutableDueToPolicy") => {
+                Cause::Denied
+            }
             (404, _) => Cause::Missing,
             (409 | 412, _) => Cause::Conflict,
             (416, _) => Cause::Short,
-            (429 | 503, _) => Cause::Throttled,
             (408, _) | (_, "RequestTimeout") => Cause::TimedOut,
             (500.., _) => Cause::Failed,
             _ => Cause::Rejected,

@@ -1,8 +1,14 @@
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use hyper::StatusCode;
 use object_store::client::HttpRequestBody;
 use thalweg_harness::s3::S3Mock;
 
-use super::connector::{Connector, Guard, Origin};
+use super::connector::{Connector, Guard, Origin, connect_first};
 use super::credentials::Credentials;
+use super::failure::Failure;
 use super::options::StoreOptions;
 use crate::store::Cause;
 
@@ -69,4 +75,38 @@ async fn connector_contacts_only_the_store() {
     assert_eq!(connector.exchange(request(&other)).await.unwrap_err().cause, Cause::Forbidden);
     connector.exchange(request(&store)).await.unwrap();
     assert_eq!((store.connections(), other.connections()), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn dead_addresses_do_not_hide_a_live_address() {
+    const SILENT: u16 = 1;
+    const REFUSING: u16 = 2;
+    const LIVE: u16 = 3;
+    let first_of = async |ports: &[u16]| {
+        let addresses = ports.iter().map(|port| SocketAddr::from(([127, 0, 0, 1], *port)));
+        let connect = async |address: SocketAddr| match address.port() {
+            SILENT => std::future::pending().await,
+            REFUSING => Err(io::Error::from(io::ErrorKind::ConnectionRefused)),
+            port => Ok(port),
+        };
+        let first = connect_first(addresses.collect(), connect);
+        tokio::time::timeout(Duration::from_secs(1), first).await.unwrap()
+    };
+    assert_eq!(first_of(&[SILENT, REFUSING, SILENT, LIVE]).await.unwrap(), LIVE);
+    let refused = first_of(&[REFUSING, REFUSING]).await.unwrap_err();
+    assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);
+}
+
+#[test]
+fn archives_and_keys_are_named() {
+    for (status, code, cause) in [
+        (403, "InvalidObjectState", Cause::Archived),
+        (409, "BlobArchived", Cause::Archived),
+        (400, "KMS.DisabledException", Cause::KeyUnusable),
+        (409, "BlobImmutableDueToPolicy", Cause::Denied),
+    ] {
+        let body = format!("<Error><Code>{code}</Code></Error>");
+        let failure = Failure::of_response(StatusCode::from_u16(status).unwrap(), body.as_bytes());
+        assert_eq!((failure.cause, failure.detail), (cause, format!("status {status} {code}")));
+    }
 }

@@ -13,12 +13,16 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::error::{Cause, Operation, StoreError};
 use super::interface::{Condition, Content, Listing, Part, Reply, Store, Version};
+use super::window::Window;
 
 /// Further requests wait in order.
 const REQUESTS_MAX: usize = 64;
 
 /// A transfer that is slower than this counts as hanging.
 const BYTES_PER_SECOND_MIN: u64 = 512 << 10;
+
+/// A smaller upload needs no place in the [`Window`].
+const SMALL_BYTES_MAX: u64 = 64 << 10;
 
 /// The size that the deadline allows for if the size of a response is unknown.
 const UNKNOWN_BYTES: u64 = 64 << 20;
@@ -53,6 +57,7 @@ struct Shared {
     store: Arc<dyn Store>,
     patience: Patience,
     requests: Semaphore,
+    window: Window,
     metrics: Option<StoreMetrics>,
 }
 
@@ -93,7 +98,8 @@ impl StoreClient {
         patience: Patience,
         metrics: Option<StoreMetrics>,
     ) -> Self {
-        let shared = Shared { store, patience, requests: Semaphore::new(REQUESTS_MAX), metrics };
+        let requests = Semaphore::new(REQUESTS_MAX);
+        let shared = Shared { store, patience, requests, window: Window::new(), metrics };
         Self { shared: Arc::new(shared), runtime, _owned: None }
     }
 
@@ -142,7 +148,12 @@ impl Shared {
         let timed_out = |detail| StoreError::new(operation, key, Cause::TimedOut, detail);
         let deadline = self.patience.attempt + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN);
         let (began, mut pause, mut is_repeated) = (Instant::now(), FIRST_PAUSE, false);
+        // The disks wait for catalogs, so those pass the objects.
+        let is_bulk = operation == Operation::Put
+            && bytes > SMALL_BYTES_MAX
+            && !key.starts_with(CATALOG_FOLDER);
         loop {
+            let share = if is_bulk { Some(self.window.enter(bytes).await) } else { None };
             let Ok(permit) = timeout(self.patience.total + deadline, self.requests.acquire()).await
             else {
                 return Err(timed_out(format!(
@@ -153,6 +164,9 @@ impl Shared {
             let result = timeout(deadline, attempt(is_repeated)).await;
             let result = result.unwrap_or_else(|_| Err(timed_out(format!("waited {deadline:?}"))));
             drop(permit);
+            if let Some(share) = share {
+                share.end(sent.elapsed(), deadline, result.is_ok());
+            }
             self.count(operation, sent.elapsed(), result.is_err());
             match result {
                 Err(error) if error.is_transient() && began.elapsed() < self.patience.total => {

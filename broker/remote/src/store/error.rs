@@ -18,6 +18,15 @@ pub enum Cause {
     Missing,
     #[error("the object is shorter than it was written; restore it from a copy of the store")]
     Short,
+    #[error(
+        "the object is in an archive class; restore it to a class that can be read at once, and remove the bucket's rule that \
+         archives objects"
+    )]
+    Archived,
+    #[error(
+        "the store's key for encryption cannot be used; enable it, and allow these credentials to use it"
+    )]
+    KeyUnusable,
     #[error("another writer has changed the object; let only one writer use this prefix")]
     Conflict,
     #[error(

@@ -5,6 +5,7 @@ mod error;
 mod interface;
 #[cfg(feature = "testing")]
 mod sim;
+mod window;
 
 pub use client::{Patience, StoreClient};
 pub use error::{Cause, Operation, StoreError};

@@ -25,6 +25,8 @@ pub enum Fault {
     Deny,
     /// Status 507 for writes.
     Full,
+    /// As with Object Lock and a policy: a write needs a checksum, and catalogs cannot be deleted.
+    Locked,
 }
 
 /// Stops when it is dropped.
@@ -139,11 +141,18 @@ impl Shared {
         let mut state = self.changed.wait_while(state, hangs).ok().filter(|it| !it.is_stopped)?;
         let is_known =
             request.header("authorization").is_some_and(|it| it.contains("Credential=mock-id/"));
+        let has_checksum = request.header("x-amz-checksum-sha256").is_some();
         Some(match state.fault {
             _ if !is_known => Response::error(403, "InvalidAccessKeyId"),
             Fault::Throttle => Response::error(503, "SlowDown"),
             Fault::Deny => Response::error(403, "AccessDenied"),
             Fault::Full if request.method == "PUT" => Response::error(507, "InsufficientStorage"),
+            Fault::Locked if request.method == "PUT" && !has_checksum => {
+                Response::error(400, "InvalidRequest")
+            }
+            Fault::Locked if request.method == "DELETE" && request.path.contains("/catalog/") => {
+                Response::error(403, "AccessDenied")
+            }
             _ => state.bucket.serve(request),
         })
     }

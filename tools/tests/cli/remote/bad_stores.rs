@@ -13,6 +13,7 @@ fn on_bucket(site: &Site, mock: &S3Mock) -> Broker {
     site.broker_with(
         "data",
         &[
+            "tiering.sweep_delay_ms=200ms",
             &format!("tiering.url=s3://{BUCKET}/main"),
             &format!("tiering.endpoint={}", mock.endpoint()),
             &format!("tiering.credentials_file={}", keys.display()),
@@ -78,6 +79,24 @@ fn full_or_denying_bucket_is_explained() {
     await_status(&broker, "check the credentials");
     run(&broker, "remote verify").failed(1, &["access is denied"]);
     assert!(!broker.log().contains("mock-secret"));
+}
+
+#[test]
+fn locked_bucket_takes_uploads_and_is_swept() {
+    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    mock.set_fault(Fault::Locked);
+    let broker = on_bucket(&site, &mock);
+    run(&broker, CREATE).good();
+    let count = |in_catalog| {
+        mock.keys().iter().filter(|key| key.contains("catalog/") == in_catalog).count()
+    };
+    // The sweep deletes eight objects at once, and begins with the catalogs.
+    while count(true) <= 9 {
+        store(&broker, "one");
+    }
+    await_status(&broker, "the last sweep is incomplete: cannot delete /catalog/");
+    run(&broker, "topic delete history --yes").good();
+    until_blocking("the objects are swept", || count(false) == 0);
 }
 
 #[test]
