@@ -57,7 +57,7 @@ fn consumer_of_a_follower_waits_for_the_commit() {
 
 #[test]
 fn consumer_of_a_follower_learns_that_its_role_ends() {
-    for (is_deleted, refusal) in [(false, NOT_LEADER), (true, Err(ErrorCode::LeaderNotAvailable))] {
+    for is_deleted in [false, true] {
         let (_leader, follower) = committed(1);
         assert_eq!(read(&follower, &request(1)), Ok(false));
         let reader = Reader::new(vec![follower.partition.clone()]);
@@ -68,7 +68,8 @@ fn consumer_of_a_follower_learns_that_its_role_ends() {
             follower.partition.resign();
         }
         assert!(reader.changed().now_or_never().is_some());
-        assert_eq!(read(&follower, &request(1)), refusal);
+        // A replica without a role knows no leader.
+        assert_eq!(read(&follower, &request(1)), Err(ErrorCode::LeaderNotAvailable));
     }
 }
 
