@@ -83,7 +83,8 @@ fn full_or_denying_bucket_is_explained() {
 
 #[test]
 fn locked_bucket_takes_uploads_and_is_swept() {
-    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let site = Site::new();
+    let mock = S3Mock::start().unwrap();
     mock.set_fault(Fault::Locked);
     let broker = on_bucket(&site, &mock);
     run(&broker, CREATE).good();
