@@ -489,6 +489,14 @@ impl Assignment {
                 "leader-epoch-checkpoint was damaged, and is rebuilt from the batches; check the disk",
             );
         }
+        for base_offset in &report.outdated_segments {
+            tracing::error!(
+                partition = wanted.name(),
+                %base_offset,
+                "a segment from before a compaction is back, and may have deleted keys; it is set aside as a .cut file. \
+                 Restore only whole data folders, into an empty folder",
+            );
+        }
         if let Some(missing) = report.missing_start {
             tracing::error!(
                 partition = wanted.name(),

@@ -90,6 +90,6 @@ pub use segment::{BadRange, RecentBudget};
 pub use state::{
     COMPACTION_COPY_FILE, COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError, EpochStart,
     EpochTable, FileKind, FileName, FileTag, FolderName, FolderState, METADATA_FILE,
-    PartitionMetadata, PartitionMetadataError, StartMark, checkpoint,
+    PartitionMetadata, PartitionMetadataError, StartMark, checkpoint, outdated_segments,
 };
 pub use sync::{Flush, FlushLimits, GroupCommit, SyncResult, Urgency};

@@ -4,15 +4,13 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
-use std::time::Duration;
 
-use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{HandshakeRequest, HandshakeResponse, PREFACE, Purpose};
-use thalweg_tls::Stream;
+use thalweg_tls::{Stream, connect_first};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::{sleep, timeout_at};
+use tokio::time::timeout_at;
 
 use super::Connection;
 use super::events::ConnectionEvents;
@@ -25,9 +23,6 @@ use crate::auth::Credentials;
 use crate::clock::{millis, now};
 use crate::config::ClientOptions;
 use crate::error::{CallError, SecurityProblem};
-
-/// How long to wait for one address before the next one is tried in parallel.
-const HEAD_START: Duration = Duration::from_millis(250);
 
 /// Connects, performs the handshake, logs in and starts the task, all within `connect_timeout`.
 pub(crate) async fn open(
@@ -64,34 +59,19 @@ pub(crate) async fn open(
     }
 }
 
-/// Connects to the first working address of a name. The next one is tried after a failure, and in
-/// parallel when an attempt is slow, because a dead machine does not respond at all.
+/// Connects to the first working address of a name.
 async fn open_first(
     candidates: Vec<SocketAddr>,
     address: &Arc<str>,
     purpose: Purpose,
     options: &ClientOptions,
 ) -> Result<Connection, CallError> {
-    let mut candidates = candidates.into_iter();
-    let mut attempts = FuturesUnordered::new();
-    let mut last = CallError::Connect {
-        address: address.to_string(),
-        reason: "the name has no address".to_owned(),
-    };
-    loop {
-        attempts.extend(
-            candidates.next().map(|candidate| open_at(candidate, address, purpose, options)),
-        );
-        tokio::select! {
-            opened = attempts.next() => match opened {
-                Some(Ok(connection)) => return Ok(connection),
-                Some(Err(error @ CallError::Security { .. })) => return Err(error),
-                Some(Err(error)) => last = error,
-                None => return Err(last),
-            },
-            () = sleep(HEAD_START), if candidates.len() > 0 => {}
-        }
-    }
+    let open = |candidate| open_at(candidate, address, purpose, options);
+    let is_final = |error: &CallError| matches!(error, CallError::Security { .. });
+    connect_first(candidates, open, is_final).await.unwrap_or_else(|| {
+        let reason = "the name has no address".to_owned();
+        Err(CallError::Connect { address: address.to_string(), reason })
+    })
 }
 
 async fn open_at(

@@ -10,6 +10,7 @@
 //! This is the only package that chooses the cryptography of TLS. It reads no clock, except that
 //! `rustls` checks the dates of certificates during a handshake.
 
+mod addresses;
 mod certificate;
 mod config;
 mod contents;
@@ -34,6 +35,7 @@ mod verifier;
 pub use rustls::pki_types::{CertificateDer, ServerName};
 pub use rustls::{self, ClientConfig, ServerConfig};
 
+pub use self::addresses::connect_first;
 pub use self::certificate::Certificate;
 pub use self::config::{
     ClientCertificates, client_config, client_config_for_any_name, server_config, server_name,

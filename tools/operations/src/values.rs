@@ -160,10 +160,13 @@ pub fn age(age: Duration) -> String {
 
 /// Names partitions as `events:0, events:1`. Of a long list, the first ones are named and the others counted.
 pub fn partitions<'a>(all: impl IntoIterator<Item = (&'a str, i32)>) -> String {
+    names(all.into_iter().map(|(topic, index)| format!("{topic}:{index}")))
+}
+
+/// Of a long list, the first names are given and the others counted.
+pub fn names(mut all: impl Iterator<Item = String>) -> String {
     const NAMED_MAX: usize = 10;
-    let mut all = all.into_iter();
-    let named = all.by_ref().take(NAMED_MAX);
-    let mut names: Vec<_> = named.map(|(topic, index)| format!("{topic}:{index}")).collect();
+    let mut names: Vec<_> = all.by_ref().take(NAMED_MAX).collect();
     if let more @ 1.. = all.count() {
         names.push(format!("{more} more"));
     }

@@ -11,8 +11,8 @@ use thalweg_operations::values;
 use thalweg_protocol::Offset;
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_storage::{
-    AbortedFile, EpochTable, FileKind, FolderName, Identity, JOURNAL_CHECKPOINT_FILE,
-    JOURNAL_FOLDER, JournalReport, LogDir, PartitionMetadata, StartMark, inspect_journal,
+    AbortedFile, EpochTable, FileKind, FileName, FolderName, Identity, JOURNAL_CHECKPOINT_FILE,
+    JOURNAL_FOLDER, JournalReport, LogDir, PartitionMetadata, StartMark, inspect_journal, outdated_segments,
 };
 
 use super::checkpoints::{self, Kind};
@@ -109,6 +109,10 @@ fn check_folder(
         epochs,
     };
     let failed = |error| Failure::failed(format!("cannot read {}: {error}", folder.display()));
+    for base in outdated_segments(&OsFileSystem, folder, files).map_err(failed)? {
+        let what = "the segment is from before a compaction; a broker sets it aside";
+        findings.damages.push(Finding::of_file(&FileName::new(base, FileKind::Log).path(folder), what));
+    }
     partition.check(folder, findings, progress).map_err(failed)
 }
 

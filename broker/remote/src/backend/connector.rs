@@ -2,14 +2,11 @@
 
 use std::error::Error;
 use std::io;
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -22,10 +19,10 @@ use object_store::client::{
     HttpResponse, HttpResponseBody, HttpService,
 };
 use thalweg_foundation::MutexExt;
-use thalweg_tls::{ClientConfig, HandshakeError, Stream, server_name};
+use thalweg_tls::{ClientConfig, HandshakeError, Stream, connect_first, server_name};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::failure::Failure;
 use crate::store::Cause;
@@ -35,9 +32,6 @@ const IDLE_CONNECTIONS_MAX: usize = 64;
 
 /// Servers and firewalls drop idle connections, sometimes without a packet.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(15);
-
-/// The time after which the next address of a host is tried, too.
-const HEAD_START: Duration = Duration::from_millis(300);
 
 /// More than the largest batch.
 const BODY_BYTES_MAX: usize = 1 << 31;
@@ -151,7 +145,8 @@ impl Connector {
     async fn open(&self, origin: &Origin) -> Result<Stream, Failure> {
         let addresses = lookup_host((origin.host.trim_matches(['[', ']']), origin.port)).await;
         let addresses = addresses.map_err(|it| origin.failure(Cause::Unreachable, it))?.collect();
-        let socket = connect_first(addresses, TcpStream::connect).await;
+        let socket = connect_first(addresses, TcpStream::connect, |_| false).await;
+        let socket = socket.unwrap_or_else(|| Err(io::Error::other("the name has no address")));
         let socket = socket.and_then(|socket| socket.set_nodelay(true).map(|()| socket));
         let socket = socket.map_err(|it| origin.failure(Cause::Unreachable, it))?;
         if !origin.is_https {
@@ -180,25 +175,6 @@ impl Connector {
         let mut idle = self.idle.locked();
         if idle.len() < IDLE_CONNECTIONS_MAX {
             idle.push(connection);
-        }
-    }
-}
-
-/// The first connection to any of the addresses. An address whose packets vanish delays the next address only briefly.
-pub(super) async fn connect_first<T, F: Future<Output = io::Result<T>>>(
-    addresses: Vec<SocketAddr>,
-    connect: impl Fn(SocketAddr) -> F,
-) -> io::Result<T> {
-    let mut untried = addresses.into_iter();
-    let mut attempts = FuturesUnordered::new();
-    let mut last_error = io::Error::other("the name has no address");
-    loop {
-        attempts.extend(untried.next().map(&connect));
-        match timeout(HEAD_START, attempts.next()).await {
-            Ok(Some(Ok(connection))) => return Ok(connection),
-            Ok(Some(Err(error))) => last_error = error,
-            Ok(None) => return Err(last_error),
-            Err(_) => {}
         }
     }
 }

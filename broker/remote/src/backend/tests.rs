@@ -5,8 +5,9 @@ use std::time::Duration;
 use hyper::StatusCode;
 use object_store::client::HttpRequestBody;
 use thalweg_harness::s3::S3Mock;
+use thalweg_tls::connect_first;
 
-use super::connector::{Connector, Guard, Origin, connect_first};
+use super::connector::{Connector, Guard, Origin};
 use super::credentials::Credentials;
 use super::failure::Failure;
 use super::options::StoreOptions;
@@ -89,8 +90,8 @@ async fn dead_addresses_do_not_hide_a_live_address() {
             REFUSING => Err(io::Error::from(io::ErrorKind::ConnectionRefused)),
             port => Ok(port),
         };
-        let first = connect_first(addresses.collect(), connect);
-        tokio::time::timeout(Duration::from_secs(1), first).await.unwrap()
+        let first = connect_first(addresses.collect(), connect, |_| false);
+        tokio::time::timeout(Duration::from_secs(1), first).await.unwrap().unwrap()
     };
     assert_eq!(first_of(&[SILENT, REFUSING, SILENT, LIVE]).await.unwrap(), LIVE);
     let refused = first_of(&[REFUSING, REFUSING]).await.unwrap_err();

@@ -25,7 +25,7 @@ use crate::log::Log;
 use crate::producer::Abort;
 use crate::read::LogReader;
 use crate::segment::{BadRange, IndexBuilder, PartitionDir, Segment, Segments};
-use crate::state::{FileKind, FileName};
+use crate::state::{FileKind, FileName, RewriteMark};
 
 /// The name of a compacted file before it is part of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -195,6 +195,7 @@ fn rename_files(
 ) -> std::io::Result<()> {
     let partition_dir = chain.partition_dir;
     let sync = || partition_dir.fs.sync_folder(&partition_dir.path);
+    partition_dir.withdraw_rewrite_marks(chain.base..chain.end)?;
     mark_valid(chain, new)?;
     for old in group {
         old.retire()?;
@@ -210,6 +211,9 @@ fn rename_files(
         drop(old.remove());
     }
     partition_dir.remove_companions(|base| (chain.base..chain.end).contains(&base));
+    let offsets = chain.base..chain.end;
+    // A failure costs only a second witness.
+    drop(RewriteMark::create(&*partition_dir.fs, &partition_dir.path, offsets, new.visible()));
     Ok(())
 }
 

@@ -72,6 +72,10 @@ impl<'a> OngoingTruncation<'a> {
         };
         log.change_compaction_progress(progress)?;
         let folder = &log.shared.partition_dir.path;
+        let first_changed = if self.plan.is_emptying() { Offset::ZERO } else { end };
+        let changed = first_changed..Offset::new(i64::MAX);
+        let withdrawn = log.shared.partition_dir.withdraw_rewrite_marks(changed);
+        withdrawn.map_err(|error| log.failed("remove marks in", folder, error))?;
         log.create_mark(&folder.join(TRUNCATION_FILE))?;
         if self.plan.starts_over {
             log.create_mark(&ResetMark(end).path(folder))?;

@@ -83,6 +83,8 @@ impl Log {
         let reader = self.reader();
         reader.sync().map_err(|error| LogError::io("sync", &path, error))?;
         let _withdrawal = reader.leave_journal()?;
+        let withdrawn = shared.partition_dir.withdraw_rewrite_marks(former.base_offset()..end);
+        withdrawn.map_err(|error| self.failed("split", &path, error))?;
         let piece = shared.dir.with_reserve(is_full, || self.write_piece(former, &first, end));
         let Some(piece) = piece.map_err(|error| self.failed("split", &path, error))? else {
             return Ok(Reclaiming::Done);

@@ -24,6 +24,7 @@ mod lost_range;
 mod mapped;
 mod missing;
 mod nonblocking;
+mod outdated;
 mod preallocation;
 mod producers;
 mod recent;

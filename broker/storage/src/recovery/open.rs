@@ -16,6 +16,7 @@ use super::checkpointed_state::CheckpointedState;
 use super::epochs::StoredEpochs;
 use super::recover::{DataFile, Recovery, RecoveryReport};
 use super::start::{StoredStart, age_gaps, missing_segment};
+use super::tail::set_outdated_aside;
 use crate::compaction::finish_interrupted_runs;
 use crate::error::LogError;
 use crate::fs::is_full;
@@ -25,7 +26,7 @@ use crate::producer::ProducerTable;
 use crate::read::{Shared, Unstable};
 use crate::segment::{PartitionDir, Preallocation, RecentBatches, Segment, Segments};
 use crate::state::{
-    CompactionProgress, EpochTable, FileKind, FileName, METADATA_FILE, PartitionMetadata, StartMark,
+    CompactionProgress, EpochTable, FileKind, FileName, METADATA_FILE, PartitionMetadata, RewriteMark, StartMark,
 };
 use crate::sync::{FolderNames, LogEnds};
 
@@ -95,6 +96,7 @@ impl Log {
         };
         let mut start = StoredStart::read(&partition_dir).map_err(failed)?;
         let finished_exchanges = finish_interrupted_runs(&partition_dir).map_err(failed)?;
+        let outdated_segments = set_outdated_aside(&partition_dir).map_err(failed)?;
         let (found, skipped) = list(&partition_dir, start)?;
         if found.is_empty() {
             // No release deletes the last segment of a log, so a gap cannot be an unfinished deletion.
@@ -105,6 +107,7 @@ impl Log {
         let Recovered { segments, log_start, log_end, epochs, suspects, names_synced, mut report } =
             recovered.map_err(failed)?;
         report.finished_exchanges = finished_exchanges;
+        report.outdated_segments = outdated_segments;
         let tag = partition_dir.tag(Offset::ZERO);
         let compaction_progress =
             CompactionProgress::load(&*partition_dir.fs, &partition_dir.path, tag, log_end)
@@ -223,7 +226,7 @@ fn list(
     }
     partition_dir.remove_companions_of(&listed, |base| !logs.contains(&base));
     let temporary = listed.iter().filter(|path| path.extension().is_some_and(|it| it == "tmp"));
-    for path in temporary.filter(|path| !start.needs(path)) {
+    for path in temporary.filter(|path| !start.needs(path) && RewriteMark::of_file(path).is_none()) {
         // The unfinished replacement of a file, left by a crash.
         drop(partition_dir.fs.remove(path));
     }

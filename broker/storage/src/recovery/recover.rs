@@ -41,6 +41,8 @@ pub struct RecoveryReport {
     pub bad_ranges: Vec<BadRange>,
     /// The first of these ranges, if the oldest data files are missing.
     pub missing_start: Option<BadRange>,
+    /// The base offsets of segments that compaction had replaced. They are `.cut` files now.
+    pub outdated_segments: Vec<Offset>,
     /// Replacements of compacted segments that a crash had interrupted and that were completed.
     pub finished_exchanges: u64,
     /// Segments whose indexes were missing or wrong and were rebuilt.

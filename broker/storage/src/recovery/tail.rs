@@ -7,7 +7,7 @@ use thalweg_protocol::Offset;
 
 use crate::fs::{File, is_full};
 use crate::segment::PartitionDir;
-use crate::state::{FileKind, FileName};
+use crate::state::{FileKind, FileName, outdated_segments};
 
 /// The size of one copy.
 const PIECE_BYTES: u64 = 1024 * 1024;
@@ -60,6 +60,19 @@ pub(crate) fn remove_old_tails(partition_dir: &PartitionDir, latest: &[Offset]) 
     for name in older.iter().take(older.len().saturating_sub(kept)) {
         drop(partition_dir.fs.remove(&name.path(&partition_dir.path)));
     }
+}
+
+/// Sets the segments aside that compaction had replaced, and returns their base offsets. Where they
+/// stood for the compacted segment, its offsets are missing afterwards.
+pub(crate) fn set_outdated_aside(partition_dir: &PartitionDir) -> io::Result<Vec<Offset>> {
+    let PartitionDir { fs, path, .. } = partition_dir;
+    let outdated = outdated_segments(&**fs, path, &fs.list(path)?)?;
+    outdated.iter().try_for_each(|base| set_aside(partition_dir, *base))?;
+    if !outdated.is_empty() {
+        // Their marks are removed next.
+        fs.sync_folder(path)?;
+    }
+    Ok(outdated)
 }
 
 /// Renames a whole segment to `.cut` and deletes its indexes.

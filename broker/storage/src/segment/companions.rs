@@ -3,14 +3,21 @@
 //! The key index is such a file. A later release may add others, and then the broker may be downgraded to this release. A
 //! companion is outdated as soon as its segment is deleted, truncated or rewritten, so it is deleted, too.
 
+use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use thalweg_protocol::Offset;
 
 use super::segment::PartitionDir;
-use crate::state::FileName;
+use crate::state::{FileName, RewriteMark};
 
 impl PartitionDir {
+    /// Call this before a segment with any of these offsets is replaced, shortened or split.
+    pub(crate) fn withdraw_rewrite_marks(&self, offsets: Range<Offset>) -> io::Result<()> {
+        RewriteMark::withdraw(&*self.fs, &self.path, offsets)
+    }
+
     /// Deletes the companion files of all segments for whose base offset `is_changed` returns true. If a deletion
     /// fails, the next start deletes the file, provided that its segment is gone.
     pub(crate) fn remove_companions(&self, is_changed: impl Fn(Offset) -> bool) {
@@ -25,7 +32,8 @@ impl PartitionDir {
     ) {
         for path in listed {
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-            if FileName::companion_of(name).is_some_and(&is_changed) {
+            let marked = RewriteMark::of_file(path).map(|mark| mark.base);
+            if FileName::companion_of(name).or(marked).is_some_and(&is_changed) {
                 drop(self.fs.remove(path));
             }
         }

@@ -5,6 +5,7 @@ mod compaction_progress;
 mod epochs;
 mod file_names;
 mod file_tag;
+mod rewrite_mark;
 
 pub(crate) use compaction_progress::CompactionProgress;
 pub use epochs::{EpochEnd, EpochError, EpochStart, EpochTable};
@@ -14,3 +15,5 @@ pub use file_names::{
     METADATA_FILE, PartitionMetadata, PartitionMetadataError, StartMark,
 };
 pub use file_tag::FileTag;
+pub(crate) use rewrite_mark::RewriteMark;
+pub use rewrite_mark::outdated_segments;

@@ -8,9 +8,6 @@ use thalweg_client::{ClusterSurvey, OfflineReplica, TopicListing};
 use crate::health::Health;
 use crate::values;
 
-/// The most partitions or topics that a message names.
-const NAMED_MAX: usize = 10;
-
 /// Adds the offline replicas and the topics with a single replica, unless `health` has them.
 pub(super) async fn complete(
     health: &mut Health,
@@ -37,7 +34,7 @@ fn offline_replicas(health: &Health, offline: &[OfflineReplica]) -> Vec<Problem>
     }
     let problems = by_broker.into_iter().filter_map(|(broker, replicas)| {
         let count = values::count(replicas.len(), "replica");
-        let names = named(replicas.iter().map(|it| format!("{}:{}", it.topic, it.partition)));
+        let names = values::partitions(replicas.iter().map(|it| (&*it.topic, it.partition.get())));
         let reason = &replicas.first()?.reason;
         let message = format!("{count} offline on broker {broker}: {names}: {reason}");
         let topics: BTreeSet<_> = replicas.iter().map(|replica| replica.topic.clone()).collect();
@@ -53,13 +50,7 @@ fn single_replicas(topics: Vec<TopicListing>) -> Option<Problem> {
     if single.is_empty() {
         return None;
     }
-    let names = named(single.iter().cloned());
+    let names = values::names(single.iter().cloned());
     let message = format!("a single replica, which would be lost with its disk: {names}");
     Some(Problem::new(ProblemKind::SingleReplica, message).with_topics(single))
-}
-
-fn named(names: impl ExactSizeIterator<Item = String>) -> String {
-    let more = names.len().saturating_sub(NAMED_MAX);
-    let named = names.take(NAMED_MAX).collect::<Vec<_>>().join(", ");
-    if more == 0 { named } else { format!("{named} and {more} more") }
 }
