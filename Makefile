@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips damage sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips damage sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills real-stores
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -188,7 +188,7 @@ bench-starts: ## what a start, a kill, an idle broker or cluster and many partit
 bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; two minutes
 	@benches/moves.sh
 
-bench-tiering: ## what uploads, remote reads, a hanging store and a long history cost; three minutes; ROWS=reads selects rows
+bench-tiering: ## what uploads, remote reads, a hanging store, a slow link and a long history cost; six minutes; ROWS=reads selects rows
 	@benches/tiering.sh
 
 bench-migration: ## thalweg migrate against MirrorMaker 2, its delay, and a promotion; three minutes; needs Java and Maven
@@ -253,3 +253,6 @@ queue-kills: ## Java, librdkafka, franz-go, our worker and curl share an ordered
 
 tiering-kills: ## four clients read ten times what three brokers' disks hold, after kills; needs Java, Maven, Go and SeaweedFS
 	@KILLS=$(KILLS) scripts/kafka/tiering.sh
+
+real-stores: ## the drill and each way back of tiered storage against MinIO and Azurite; needs micromamba, Node and OpenSSL
+	@scripts/real-stores.sh

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures tiered storage, each figure in turn with its control.
 #
-#   benches/tiering.sh                       all rows; takes about three minutes, 6 GB of disk and 3 GB of memory
+#   benches/tiering.sh                       all rows; takes about six minutes, 6 GB of disk and 3 GB of memory
 #   ROWS='reads history' benches/tiering.sh  only these rows
 #   THALWEG=PATH benches/tiering.sh          this binary instead of a new release build; S3_MOCK names a built mock
 #   STORES=PATH benches/tiering.sh           the store's folder below this path, such as on another disk than the broker's
@@ -11,6 +11,9 @@
 #   latency    live traffic beside a reader of the store, and beside a store that hangs
 #   reads      one consumer of a store that adds 30 ms to each request
 #   history    an attach and a move with 100 times the history
+#   small      one consumer of 1,000 small objects, at 30 ms a request
+#   link       the bytes that a backlog of 32 partitions sends over a link of 2 MB/s
+#   costs      the requests of slow partitions, projected to 1,000 partitions with a year of retention
 set -euo pipefail
 shopt -s inherit_errexit
 cd "$(dirname "$0")/.."
@@ -20,7 +23,7 @@ source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
 
 require_numbers MIB ROUND_MS
-select_rows 'uploads latency reads history'
+select_rows 'uploads latency reads history small link costs'
 mib=${MIB:-800}
 mock=${S3_MOCK:-target/debug/examples/s3_mock}
 # The records of a history are large, so that printing them costs a consumer little.
@@ -63,7 +66,7 @@ start_with_folder() {
     start "$1" "tiering.url=file://$stores/$2" tiering.interval_ms=100ms storage.retention_check_interval_ms=1s "${@:3}"
 }
 
-# Starts an empty mock of S3 and one broker. The mock would end with its input, so that is a pipe which stays open.
+# start_with_mock <setting>...: starts an empty mock of S3 and one broker. The mock would end with its input, so that is a pipe which stays open.
 start_with_mock() {
     rm -f "$work/mock-input" "$work/endpoint"
     mkfifo "$work/mock-input"
@@ -72,11 +75,17 @@ start_with_mock() {
     await "the mock starts" test -s "$work/endpoint"
     printf 'AWS_ACCESS_KEY_ID=mock-id\nAWS_SECRET_ACCESS_KEY=mock-secret\n' >"$work/credentials"
     start 1 tiering.url=s3://tiered/bench "tiering.endpoint=$(cat "$work/endpoint")" "tiering.credentials_file=$work/credentials" \
-        tiering.upload_delay_ms=1s tiering.interval_ms=1s storage.retention_check_interval_ms=1s
+        tiering.upload_delay_ms=1s tiering.interval_ms=1s storage.retention_check_interval_ms=1s "$@"
 }
 
 # tell_mock <command>
 tell_mock() { curl --silent --fail --noproxy '*' --output /dev/null --request POST "$(cat "$work/endpoint")/_$1"; }
+
+# counted <method>: the requests that the mock has got.
+counted() {
+    curl --silent --fail --noproxy '*' "$(cat "$work/endpoint")/_requests" |
+        python3 -c 'import json, sys; print(json.load(sys.stdin).get(sys.argv[1], 0))' "$1"
+}
 
 stop() {
     stop_reader
@@ -183,6 +192,12 @@ row_latency() {
     stop
 }
 
+empty_cache() {
+    kill "${thalweg_pids[0]}"
+    wait "${thalweg_pids[0]}"
+    start_thalweg_broker 1
+}
+
 row_reads() {
     local control took
     start_with_mock
@@ -190,10 +205,7 @@ row_reads() {
     tell_mock delay/30
     for _ in $(round_numbers); do
         control=$(python3 -B benches/tiering/ranges.py "$(cat "$work/endpoint")" bench)
-        # A restart empties the cache.
-        kill "${thalweg_pids[0]}"
-        wait "${thalweg_pids[0]}"
-        start_thalweg_broker 1
+        empty_cache
         took=$(milliseconds read_topic history)
         compare "one consumer of the store, MB/s" "$(calculate "$mib * 1048.576 / $took")" \
             "four bare streams of range requests" "$control"
@@ -238,7 +250,68 @@ row_history() {
     rm -rf "$stores"/store-*
 }
 
-if [[ -z ${S3_MOCK:-} && ${rows[*]} =~ latency|reads ]]; then
+# trickle <topic> <partitions> <records a second>: for one second.
+trickle() {
+    quietly bench produce --topic "$1" --partitions "$2" --record-size 100 --rate "$3" --linger 0ms --duration 1s --warm-up 0s \
+        --no-control
+}
+
+row_small() {
+    local objects control
+    start_with_mock tiering.upload_delay_ms=0 tiering.interval_ms=10ms
+    quietly topic create history --partitions 1 --replication-factor 1 "${tiered[@]}" --config flush.ms=1
+    while [ "$(metric thalweg_tiering_uploaded_objects_total)" -lt $((mib * 5 / 4)) ]; do trickle history 1 200; done
+    quietly topic alter history --config local.retention.ms=1 --yes
+    await "the records leave the disk" is_archived
+    objects=$(metric thalweg_tiering_uploaded_objects_total)
+    thalweg_options+=(--set tiering.interval_ms=1s)
+    tell_mock delay/30
+    control=$(milliseconds python3 -B benches/tiering/ranges.py "$(cat "$work/endpoint")" bench)
+    for _ in $(round_numbers); do
+        empty_cache
+        compare "one consumer of small objects, ms for 1,000" "$(calculate "$(milliseconds read_topic history) * 1000 / $objects")" \
+            "four bare streams of requests" "$(calculate "$control * 1000 / $objects")"
+    done
+    stop
+}
+
+has_no_backlog() {
+    "$thalweg" topic describe wide --output json |
+        python3 -c 'import json, sys; sys.exit(any(it["remote_end"] != it["high_watermark"] for it in json.load(sys.stdin)["partitions"]))'
+}
+
+row_link() {
+    start_with_mock
+    quietly topic create wide --partitions 32
+    quietly bench produce --topic wide --partitions 32 --record-size 16KiB --records $((mib * 10)) --warm-up 0s --no-control
+    tell_mock uplink/2000000
+    quietly topic alter wide "${tiered[@]}"
+    await "the backlog is uploaded" has_no_backlog
+    compare "sent over a link of 2 MB/s, MB" "$(calculate "$(counted BYTES) / 1e6")" \
+        stored "$(calculate "$(metric thalweg_tiering_uploaded_bytes_total) / 1e6")"
+    stop
+}
+
+# The timers are shortened, and retention deletes objects all the time. benches/tiering/costs.py has the prices.
+row_costs() {
+    local partitions=20 before after
+    counts() {
+        echo "$(metric thalweg_tiering_uploaded_objects_total) $(metric thalweg_tiering_catalogs_total)" \
+            "$(metric thalweg_tiering_sweeps_total) $(counted PUT) $(counted GET) $(counted LIST_PARTITION)"
+    }
+    start_with_mock tiering.upload_delay_ms=50ms tiering.interval_ms=20ms tiering.sweep_delay_ms=200ms \
+        storage.retention_check_interval_ms=100ms
+    quietly topic create slow --partitions "$partitions" "${tiered[@]}" --config retention.ms=4s --config flush.ms=10
+    for _ in 1 2 3 4 5; do trickle slow "$partitions" 1000; done
+    before=$(counts)
+    for _ in $(seq $((mib / 40 + 1))); do trickle slow "$partitions" 1000; done
+    after=$(counts)
+    python3 -B benches/tiering/costs.py "$partitions" "$before" "$after" >"$work/costs"
+    report_lines compare <"$work/costs"
+    stop
+}
+
+if [[ -z ${S3_MOCK:-} && ${rows[*]} =~ latency|reads|small|link|costs ]]; then
     # The mock only copies bytes, so it needs no optimisation.
     cargo build --quiet --workspace --all-features --example s3_mock
 fi

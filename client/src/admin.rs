@@ -47,8 +47,9 @@ pub use problems::{ClusterProblem, ClusterProblems};
 pub use queues::{GroupSetting, NewQueue};
 pub use registry::RegistryResponse;
 pub use remote::{
-    AttachRemote, BrokerStore, PartitionTiers, RemoteAttachment, RemoteCatalog, RemoteDamage,
-    RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets,
+    AttachRemote, BrokerStore, HiddenOffsets, PartitionTiers, RemoteAttachment, RemoteCatalog,
+    RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets, StoredCatalog,
+    StoredCatalogs,
 };
 pub use survey::{BrokerClock, ClusterSurvey};
 pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, ListedOffset, NewTopic, TopicListing};

@@ -119,11 +119,11 @@ pub use admin::{
     Admin, AlterCluster, AlterTopic, AlteredAccess, AttachRemote, BatchPosition, BrokerClock,
     BrokerSecurity, BrokerSetting, BrokerStore, ClusterProblem, ClusterProblems, ClusterSurvey,
     CompactionStatus, CopiedOffset, CreatedTopic, GroupDetails, GroupListing, GroupSetting,
-    LeaderChoice, ListedOffset, MirrorAppend, MirrorEnds, MirrorError, NewQueue, NewTopic,
-    OfflineReplica, PartitionMove, PartitionTiers, PlannedReset, QueuePartition, RegistryResponse,
-    RemoteAttachment, RemoteCatalog, RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification,
-    ReplacedOffsets, ResetTo, StableEnd, StoredBatches, TopicListing, TransactionListing,
-    VoterChoice,
+    HiddenOffsets, LeaderChoice, ListedOffset, MirrorAppend, MirrorEnds, MirrorError, NewQueue,
+    NewTopic, OfflineReplica, PartitionMove, PartitionTiers, PlannedReset, QueuePartition,
+    RegistryResponse, RemoteAttachment, RemoteCatalog, RemoteDamage, RemoteStatus, RemoteSweep,
+    RemoteVerification, ReplacedOffsets, ResetTo, StableEnd, StoredBatches, StoredCatalog,
+    StoredCatalogs, TopicListing, TransactionListing, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;

@@ -1816,6 +1816,33 @@ tests:
               summary: 'Broker one cannot write catalogs to the store.'
               description: 'The disks keep all records that the last catalog lacks. `thalweg remote status` says why.'
 
+  - name: ThalwegSweepsFail is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_sweep_failures_total{job="thalweg",instance="one"}'
+        values: '0x100 1x100'
+    alert_rule_test:
+      - eval_time: 190m
+        alertname: ThalwegSweepsFail
+        exp_alerts: []
+
+  - name: ThalwegSweepsFail rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_tiering_sweep_failures_total{job="thalweg",instance="one"}'
+        values: '0x80 1x60 2x60'
+    alert_rule_test:
+      - eval_time: 190m
+        alertname: ThalwegSweepsFail
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one cannot delete all needless objects in the store.'
+              description: 'Deleted records stay in the store. `thalweg remote status` says why.'
+
   - name: ThalwegObjectsDamaged is silent
     interval: 1m
     input_series:

@@ -487,6 +487,14 @@ groups:
           summary: 'Broker {{ $labels.instance }} cannot write catalogs to the store.'
           description: 'The disks keep all records that the last catalog lacks. `thalweg remote status` says why.'
 
+      - alert: ThalwegSweepsFail
+        expr: 'increase(thalweg_tiering_sweep_failures_total[3h]) > 1.5'
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Broker {{ $labels.instance }} cannot delete all needless objects in the store.'
+          description: 'Deleted records stay in the store. `thalweg remote status` says why.'
+
       - alert: ThalwegObjectsDamaged
         expr: 'thalweg_tiering_missing_objects > 0 or increase(thalweg_store_damaged_reads_total[15m]) > 0'
         labels:

@@ -9,6 +9,7 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::access::Acl;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
+use thalweg_storage::Suspicion;
 
 use crate::controller::{
     self, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica, CreatedTopic, Each,
@@ -21,7 +22,7 @@ use crate::metadata::field::{Field, variants};
 use crate::metadata::image::{Configs, Image, PartitionEpoch};
 use crate::metadata::record::{
     ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, MIRRORS_SINCE, OPERATIONS_SINCE,
-    OWNERS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE,
+    OWNERS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE, WITNESSES_SINCE,
 };
 use crate::metadata::sickness::Sickness;
 use crate::metadata::tiering::{CatalogName, KnownCatalog, StoreProblem};
@@ -324,6 +325,22 @@ requests! {
         PromoteTopics {
             names: Vec<String>,
         } = 44 -> Promoted { end_epochs: Each<LeaderEpoch> },
+        /// Reports that the store may lack objects of these partitions.
+        SuspectObjects {
+            partitions: Vec<TopicPartition>,
+            /// Whether the damage is not in a trailer.
+            reads_records: bool,
+        } = 45 -> Done {},
+        /// Reports that the store has all records that the leader's disk has.
+        ClearSuspicions {
+            checked: Vec<(TopicPartition, Suspicion)>,
+        } = 46 -> Done {},
+        /// Records that the store has the schemas for the records of a catalog.
+        ConfirmSchemas {
+            name: CatalogName,
+            /// The leader epoch of `_schemas`.
+            leader_epoch: LeaderEpoch,
+        } = 47 -> Done {},
     }
 }
 
@@ -401,6 +418,10 @@ impl ControllerRequest {
             Self::GrantProducerIds { .. } => OWNERS_SINCE,
             Self::ChangeGroupConfigs { .. } => QUEUES_SINCE,
             Self::PromoteTopics { .. } => MIRRORS_SINCE,
+            Self::AttachStore { order, .. } if order.chosen.is_some() => WITNESSES_SINCE,
+            Self::SuspectObjects { .. }
+            | Self::ClearSuspicions { .. }
+            | Self::ConfirmSchemas { .. } => WITNESSES_SINCE,
             Self::RaiseStarts { .. }
             | Self::ExtendHeads { .. }
             | Self::BeginCatalog { .. }
@@ -559,6 +580,15 @@ impl ControllerRequest {
             Self::AttachStore { order, validate_only } => {
                 let (records, attachment) = controller::attach(image, order, rules)?;
                 Ok((unless(*validate_only, records), ControllerResponse::Attached { attachment }))
+            }
+            Self::SuspectObjects { partitions, reads_records } => {
+                Ok(done(controller::suspect(image, partitions, *reads_records)))
+            }
+            Self::ClearSuspicions { checked } => {
+                Ok(done(controller::clear_suspicions(image, checked)))
+            }
+            Self::ConfirmSchemas { name, leader_epoch } => {
+                controller::confirm_schemas(image, *name, *leader_epoch).map(done)
             }
             Self::ReportStore { broker, problem } => {
                 controller::report_store(image, *broker, *problem).map(done)

@@ -28,6 +28,12 @@ pub struct TierSettings {
     pub uploads: bool,
 }
 
+impl TierSettings {
+    pub fn of(topic: &TopicConfig) -> Self {
+        Self { retention: retention(topic), uploads: !topic.remote_log_copy_disable }
+    }
+}
+
 /// The settings of a partition; replaced when the topic is altered.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -98,10 +104,7 @@ impl Settings {
                     Some((Compression::Zstd, Some(topic.compression_zstd_level)))
                 }
             },
-            tiering: topic.remote_storage_enable.then(|| TierSettings {
-                retention: retention(topic),
-                uploads: !topic.remote_log_copy_disable,
-            }),
+            tiering: topic.remote_storage_enable.then(|| TierSettings::of(topic)),
             mirror: topic.mirror,
             log,
         }

@@ -48,6 +48,17 @@ pub struct Change {
 }
 
 impl Change {
+    /// A change that no call has asked for.
+    pub(crate) fn unanswered(log_end: Offset, records: Vec<Record>, summary: &str) -> Self {
+        Self {
+            log_end,
+            records,
+            summary: summary.to_owned(),
+            topic: None,
+            response: Response::raw("{}"),
+        }
+    }
+
     /// The response to an appended change, once `registry` has replayed it in the same leader epoch.
     pub fn confirmation(&self, registry: &Registry) -> Option<Response> {
         let count = i64::try_from(self.records.len()).unwrap_or(i64::MAX);
@@ -138,10 +149,7 @@ fn conclude(request: &Request<'_>, decision: Decision) -> Result<Step, Error> {
     {
         records.push(Key::Mark.record(&request.next_mark()));
     }
-    let bytes = |it: &Record| {
-        RECORD_OVERHEAD_BYTES + it.key.len() + it.value.as_ref().map_or(0, bytes::Bytes::len)
-    };
-    let bytes = HEADER_BYTES + records.iter().map(bytes).sum::<usize>();
+    let bytes = HEADER_BYTES + records.iter().map(bytes_in_batch).sum::<usize>();
     if bytes > batch_bytes_max {
         return Err(Code::TooLarge.because(format!(
             "cannot {summary}: that takes {bytes} bytes, and a batch of _schemas has at most {batch_bytes_max}; raise its \
@@ -150,4 +158,8 @@ fn conclude(request: &Request<'_>, decision: Decision) -> Result<Step, Error> {
     }
     let topic = request.subject.topic().map(str::to_owned);
     Ok(Step::Append(Change { log_end, records, summary, topic, response }))
+}
+
+pub(crate) fn bytes_in_batch(record: &Record) -> usize {
+    RECORD_OVERHEAD_BYTES + record.key.len() + record.value.as_ref().map_or(0, bytes::Bytes::len)
 }

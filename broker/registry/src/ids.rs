@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{ClusterId, LeaderEpoch, TopicId};
 
+use crate::schema::is_default;
+
 const SKIP_MIN: i32 = 10_000;
 
 /// The number of different skips. It keeps ids far below 2^24, from where the tools take an id for a part of an integer.
@@ -28,10 +30,13 @@ pub(crate) fn skip_length(cluster: ClusterId, topic: TopicId, epoch: LeaderEpoch
 }
 
 /// The log to which a mark belongs. A backup, a mirror and a takeover all continue in another log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Origin {
     pub(crate) cluster: String,
     pub(crate) topic: String,
+    /// An attachment of the store brings records with ids that this log may lack.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) attachments: u32,
 }
 
 /// The highest id of each context.
@@ -58,6 +63,16 @@ impl Highest {
         } else {
             self.of_contexts.insert(context.to_owned(), id);
         }
+    }
+
+    /// Raises all ids to those of `other`. Returns whether any was lower.
+    pub(crate) fn include(&mut self, other: &Self) -> bool {
+        let before = self.clone();
+        self.floor = self.floor.max(other.floor);
+        for (context, id) in &other.of_contexts {
+            self.raise(context, *id);
+        }
+        *self != before
     }
 
     fn skip(&mut self, length: i32) {
@@ -93,10 +108,12 @@ impl Ids {
         if planted(Defect::ForgetHighestId) {
             return;
         }
-        self.highest.floor = self.highest.floor.max(mark.highest.floor);
-        for (context, id) in mark.highest.of_contexts {
-            self.highest.raise(&context, id);
-        }
+        self.highest.include(&mark.highest);
+    }
+
+    /// The mark in a copy of the registry, which belongs to no log.
+    pub(crate) fn copied_mark(&self) -> Mark {
+        Mark { origin: Origin::default(), highest: self.highest.clone() }
     }
 
     pub(crate) const fn has_mark(&self) -> bool {
@@ -117,7 +134,9 @@ impl Ids {
     ) -> Mark {
         let is_whole = match &self.marked {
             Some((marked, epoch)) => *marked == origin && *epoch >= unclean_epoch,
-            None => is_log_empty && unclean_epoch == LeaderEpoch::UNCHECKED,
+            None => {
+                is_log_empty && unclean_epoch == LeaderEpoch::UNCHECKED && origin.attachments == 0
+            }
         };
         let mut highest = self.highest.clone();
         if !is_whole {

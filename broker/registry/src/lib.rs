@@ -12,6 +12,7 @@
 mod call;
 mod compatibility;
 mod configuring;
+mod copy;
 mod deleting;
 mod guid;
 mod handling;

@@ -30,6 +30,17 @@ pub struct Facts {
     pub batch_bytes_max: usize,
     /// The [memory](Registry::bytes) above which the registry takes nothing new.
     pub bytes_max: usize,
+    /// How often the cluster has attached a store.
+    pub attachments: u32,
+}
+
+impl Facts {
+    pub(crate) fn next_mark(&self, registry: &Registry) -> Mark {
+        let Self { cluster, topic, log_end, leader_epoch, unclean_epoch, attachments, .. } = *self;
+        let origin = Origin { cluster: cluster.to_string(), topic: topic.to_string(), attachments };
+        let skip = skip_length(cluster, topic, leader_epoch);
+        registry.ids().next_mark(origin, unclean_epoch, log_end == Offset::ZERO, skip)
+    }
 }
 
 pub(crate) struct Request<'a> {
@@ -116,10 +127,7 @@ impl<'a> Request<'a> {
     }
 
     pub(crate) fn next_mark(&self) -> Mark {
-        let Facts { cluster, topic, log_end, leader_epoch, unclean_epoch, .. } = *self.facts;
-        let origin = Origin { cluster: cluster.to_string(), topic: topic.to_string() };
-        let skip = skip_length(cluster, topic, leader_epoch);
-        self.registry.ids().next_mark(origin, unclean_epoch, log_end == Offset::ZERO, skip)
+        self.facts.next_mark(self.registry)
     }
 
     /// These versions of the subject, the oldest first.

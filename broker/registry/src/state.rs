@@ -300,6 +300,14 @@ impl Registry {
         entries.filter_map(|(_, key)| self.versions.get(key))
     }
 
+    pub(crate) fn all_configs(&self) -> impl Iterator<Item = (&Subject, &Config)> {
+        self.configs.iter()
+    }
+
+    pub(crate) fn all_modes(&self) -> impl Iterator<Item = (&Subject, &Mode)> {
+        self.modes.iter()
+    }
+
     pub(crate) fn own_config(&self, scope: &Subject) -> Option<&Config> {
         self.configs.get(scope)
     }

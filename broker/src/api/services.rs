@@ -29,7 +29,7 @@ pub(crate) struct Services {
     pub(crate) followers: Arc<LeaderSessions>,
     pub(crate) groups: Coordinator,
     pub(crate) queues: Queues,
-    pub(crate) registry: SchemaRegistry,
+    pub(crate) registry: Arc<SchemaRegistry>,
     pub(crate) compactor: CompactorHandle,
     /// Checks batches that decompress to many bytes.
     pub(crate) decompressor: Decompressor,

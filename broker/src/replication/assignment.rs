@@ -344,6 +344,7 @@ impl Assignment {
         let (leader, epoch) = (entry.leader, entry.leader_epoch);
         partition.set_joining(!entry.isr.contains(&self.options.broker));
         partition.set_head(wanted.head);
+        partition.set_pending_markers(&wanted.pending_markers);
         let (taken, fetch_from) = if leader == self.options.broker {
             let leadership = Leadership {
                 epoch,

@@ -185,7 +185,6 @@ impl Broker {
             coordinator,
             compactor.handle(),
             decompressor,
-            parts.tier(),
         );
         parts.create_wanted_topics();
         parts.listening.readiness.ready("start");

@@ -3,7 +3,8 @@
 //! ```text
 //!     idle     -> checking : the interval is over, and the topics or heads have changed
 //!     checking -> begun    : the cluster may write after the newest catalog in the store
-//!     begun    -> stored   : an image has the catalog as the last that was begun, and the store has confirmed it
+//!     begun    -> stored   : an image has the catalog as the last that was begun, the store has its schemas, and has
+//!                            returned its bytes
 //!     stored   -> idle     : an image has the catalog as written
 //!     any      -> idle     : the image has another last catalog, or another controller
 //! ```
@@ -13,21 +14,74 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, TimestampMs};
-use thalweg_remote::{Store, StoreError};
+use thalweg_remote::{Cause, Condition, Operation, Part, Store, StoreError};
 use thalweg_storage::object::CATALOG_FOLDER;
 
 use crate::base::Monotonic;
-use crate::cluster::{Catalog, CatalogName, ControllerRequest, Image, KnownCatalog, Ownership};
+use crate::cluster::{
+    Catalog, CatalogError, CatalogName, ControllerRequest, Image, KnownCatalog, Ownership,
+};
 
 /// The pause after a step that has had no effect.
 const RETRY: Duration = Duration::from_secs(1);
 
+/// Enough for an election, and for the new leader to store the schemas.
+const SCHEMAS_WAIT_USUAL: Duration = Duration::from_secs(30);
+
 /// The newest catalog in a store.
 pub async fn newest_catalog(store: &dyn Store) -> Result<Option<CatalogName>, StoreError> {
-    let listing = store.list(CATALOG_FOLDER).await?;
-    Ok(listing.objects.iter().filter_map(|listed| CatalogName::parse(&listed.name)).max())
+    Ok(names_in(store, CATALOG_FOLDER).await?.pop())
+}
+
+/// The objects of a folder that have the names of catalogs, the oldest first.
+pub(crate) async fn names_in(
+    store: &dyn Store,
+    folder: &str,
+) -> Result<Vec<CatalogName>, StoreError> {
+    let listing = store.list(folder).await?;
+    Ok(listing.objects.iter().filter_map(|listed| CatalogName::parse(&listed.name)).collect())
+}
+
+/// `None` if the store lacks the catalog. A catalog counts as damaged only after two reads.
+pub(crate) async fn read_catalog(
+    store: &dyn Store,
+    name: CatalogName,
+) -> Result<Option<Result<Catalog, CatalogError>>, StoreError> {
+    let mut read = None;
+    for _ in 0..2 {
+        read = match store.get(&name.key(), Part::All).await {
+            Err(error) if error.cause == Cause::Missing => None,
+            content => Some(Catalog::decode(name, &content?.bytes)),
+        };
+        if !matches!(read, Some(Err(_))) {
+            break;
+        }
+    }
+    Ok(read)
+}
+
+/// Stores the bytes of a catalog, and reads them back.
+pub async fn store_catalog(
+    store: &dyn Store,
+    name: CatalogName,
+    bytes: Bytes,
+) -> Result<(), StoreError> {
+    store.put(&name.key(), bytes.clone(), Condition::Always).await?;
+    check_stored(store, &name.key(), &bytes).await
+}
+
+pub(super) async fn check_stored(
+    store: &dyn Store,
+    key: &str,
+    bytes: &Bytes,
+) -> Result<(), StoreError> {
+    if store.get(key, Part::All).await?.bytes == *bytes {
+        return Ok(());
+    }
+    Err(StoreError::new(Operation::Put, key, Cause::Failed, "it has other bytes afterwards"))
 }
 
 /// The newest catalog in a store, and whether it is this cluster's. `image` returns the current metadata.
@@ -52,7 +106,7 @@ pub enum CatalogStep {
     Check,
     /// Only an image shows the outcome.
     Submit(Box<ControllerRequest>),
-    /// Put the catalog under its name, and call [`CatalogWriter::stored`] if the store confirms that.
+    /// Call [`store_catalog`], and [`CatalogWriter::stored`] if it succeeds.
     Store(Arc<Catalog>),
 }
 
@@ -118,7 +172,8 @@ impl CatalogWriter {
             }
             State::Begun(catalog) if last_begun == Some(catalog.label()) => {
                 self.state = State::Begun(Arc::clone(&catalog));
-                self.take_turn(now).then_some(CatalogStep::Store(catalog))
+                let is_due = !image.catalog_awaits_schemas() && self.take_turn(now);
+                is_due.then_some(CatalogStep::Store(catalog))
             }
             State::Stored(catalog) if last_begun == Some(catalog.label()) => {
                 let name = catalog.label().name;
@@ -155,6 +210,13 @@ impl CatalogWriter {
             self.due = now.plus(self.interval.min(RETRY));
         }
         is_due
+    }
+
+    /// Whether a catalog has waited unusually long for the leader of `_schemas`.
+    pub fn is_stalled(&self, image: &Image, now: Monotonic) -> bool {
+        matches!(self.state, State::Begun(_))
+            && now.since(self.due) > SCHEMAS_WAIT_USUAL
+            && image.catalog_awaits_schemas()
     }
 
     pub fn checked(&mut self, newest: Option<CatalogName>) {

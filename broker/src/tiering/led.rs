@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{DirectoryId, LeaderEpoch, TopicPartition};
 use thalweg_storage::Head;
+use thalweg_storage::object::PendingMarker;
 
 use crate::cluster::Image;
 use crate::partition::{Partition, Table, TierSettings};
@@ -14,6 +15,7 @@ pub struct Led {
     pub partition: Arc<Partition>,
     pub epoch: LeaderEpoch,
     pub head: Option<Head>,
+    pub pending_markers: Vec<PendingMarker>,
     pub settings: TierSettings,
 }
 
@@ -29,7 +31,8 @@ pub fn led_partitions(table: &Table, image: &Image) -> Vec<Led> {
         let epoch = image.partition(at).filter(|it| it.leader == table.me())?.leader_epoch;
         let partition = table.get(at).ok().filter(|it| leads_exactly(it, epoch))?;
         let settings = partition.settings().tiering?;
-        Some(Led { partition, epoch, head: image.tiering().head(at), settings })
+        let pending_markers = image.tiering().pending_markers(at).to_vec();
+        Some(Led { partition, epoch, head: image.tiering().head(at), pending_markers, settings })
     };
     image.tiered_topics().flat_map(|topic| topic.partition_ids()).filter_map(led).collect()
 }

@@ -49,6 +49,15 @@ impl RetentionFacts {
     }
 }
 
+/// The inputs of retention besides the objects.
+#[derive(Clone, Copy, Debug)]
+struct OnDisk<'a> {
+    limits: RetentionLimits,
+    high_watermark: Offset,
+    /// The segments above the remote end.
+    ages: &'a [SegmentAge],
+}
+
 /// Work for the driver.
 #[derive(Debug, Default)]
 pub struct RetentionRound {
@@ -124,23 +133,28 @@ impl LogStarts {
                 round.raises.push(raise(facts.local_start));
                 continue;
             };
+            let disk = OnDisk {
+                limits: facts.limits,
+                high_watermark: facts.high_watermark,
+                ages: &facts.local,
+            };
             let times = now.map(|now| (now, self.note_uploaded(partition, &head, now)));
             let bytes = self.remote_bytes(partition, epoch, &head).unwrap_or(0);
             let known =
                 self.known.get_mut(&partition).filter(|known| known.holds(epoch, facts.head));
             let log_start = match known.map(|known| &mut known.list) {
                 Some(List::Read { oldest, is_new, .. }) => {
-                    let log_start = retained_start(facts, &head, oldest, bytes, times);
+                    let log_start = retained_start(disk, &head, oldest, bytes, times);
                     (*oldest, *is_new) = (Vec::from_iter(oldest.first().copied()), false);
                     log_start
                 }
-                Some(List::Reading) => retained_start(facts, &head, &[], 0, times),
+                Some(List::Reading) => retained_start(disk, &head, &[], 0, times),
                 None | Some(List::Failed) => {
                     if let Some(chain) = Chain::of(partition, &head) {
                         self.known.insert(partition, Known { epoch, head, list: List::Reading });
                         round.reads.push(chain);
                     }
-                    retained_start(facts, &head, &[], 0, times)
+                    retained_start(disk, &head, &[], 0, times)
                 }
             };
             round.raises.extend((log_start > head.log_start).then(|| raise(log_start)));
@@ -189,10 +203,22 @@ impl Known {
     }
 }
 
+/// The first offset that retention keeps in a partition without local records, as far as its `oldest` objects show it.
+pub(super) fn start_by_objects(
+    head: &Head,
+    oldest: &Oldest,
+    limits: RetentionLimits,
+    now: TimestampMs,
+) -> Offset {
+    let disk = OnDisk { limits, high_watermark: head.remote_end, ages: &[] };
+    let uploaded = Uploaded { end: head.remote_end, time: now };
+    retained_start(disk, head, &oldest.objects, oldest.bytes(), Some((now, uploaded)))
+}
+
 /// The first offset that retention keeps. `oldest` are the first objects, and `bytes` is the size of all. With too few known
 /// objects or bytes, it keeps more than it must.
 fn retained_start(
-    facts: &RetentionFacts,
+    disk: OnDisk<'_>,
     head: &Head,
     oldest: &[ObjectRef],
     bytes: u64,
@@ -211,9 +237,9 @@ fn retained_start(
         let (end, newest) = (head.remote_end, head.newest);
         ages.push(SegmentAge { end, bytes, largest_timestamp: newest, last_append: newest });
     }
-    ages.extend(&facts.local);
+    ages.extend(disk.ages);
     let now = times.map(|(now, _)| now);
-    let state = RetentionState { log_start, high_watermark: facts.high_watermark, now };
-    let count = expired(&ages, &facts.limits, &state, ActivePolicy::MayExpire).len();
+    let state = RetentionState { log_start, high_watermark: disk.high_watermark, now };
+    let count = expired(&ages, &disk.limits, &state, ActivePolicy::MayExpire).len();
     ages.iter().take(count).map(|age| age.end).fold(log_start, Offset::max)
 }

@@ -5,7 +5,8 @@
 //! | [`Uploads`] | leaders | which objects are built, stored and committed |
 //! | [`LogStarts`] | leaders | when a head is created, and how far retention raises its log start |
 //! | [`CatalogWriter`] | the controller | when a catalog is begun, stored and confirmed |
-//! | [`sweep()`] | the controller | which objects are deleted |
+//! | [`Sweeper`] | the controller | which objects are deleted |
+//! | [`Mending`] | leaders | which missing objects are stored again |
 //!
 //! The planners read no clock and start no task, so simulated clusters run them, too. `driver/` executes their steps.
 //!
@@ -14,18 +15,30 @@
 
 mod catalogs;
 mod driver;
+mod hidden;
 mod led;
 mod log_starts;
+mod mending;
 mod report;
+mod schemas;
 mod sweep;
+mod take_overs;
 #[cfg(test)]
 mod tests;
 mod uploads;
 
-pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog};
-pub(crate) use driver::{TieringOptions, retain, survey, sweep_store, upload, write_catalogs};
+pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
+pub(crate) use catalogs::{names_in, read_catalog};
+pub(crate) use driver::{
+    TieringOptions, copy_schemas, mend_store, retain, survey, sweep_store, upload, write_catalogs,
+};
+pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
+pub use mending::Mending;
 pub(crate) use report::{StoreState, TieringReport};
-pub use sweep::{Sweep, sweep};
+pub use schemas::schemas_confirmation;
+pub(crate) use schemas::{StoredSchemas, schemas_key};
+pub use sweep::{Sweep, SweepOptions, Sweeper, VERSIONS_KEPT};
+pub use take_overs::TakeOvers;
 pub use uploads::{Backlog, BuildOrder, Job, UploadFacts, UploadOptions, UploadStep, Uploads};

@@ -43,9 +43,22 @@ pub(crate) struct TieringReport {
     pub(crate) check_error: Option<String>,
     /// Why the controller cannot store its catalog.
     pub(crate) catalog_error: Option<String>,
+    /// Why the leader of `_schemas` cannot store its copy.
+    pub(crate) schemas_error: Option<String>,
+    /// Why a leader cannot store missing objects again.
+    pub(crate) mending_error: Option<String>,
+    /// The end of the hold after the last take-over, while this broker is the controller.
+    pub(crate) hold_end: Option<TimestampMs>,
     pub(crate) newest_catalog: Option<CatalogName>,
     /// The last sweep of this broker, with the time of its end.
     pub(crate) sweep: Option<(TimestampMs, Sweep)>,
     pub(crate) backlogs: BTreeMap<TopicPartition, Backlog>,
     pub(crate) remote_bytes: BTreeMap<TopicPartition, u64>,
+}
+
+impl TieringReport {
+    /// Why something other than a new object cannot be stored.
+    pub(crate) fn write_error(&self) -> Option<&String> {
+        self.catalog_error.as_ref().or(self.schemas_error.as_ref()).or(self.mending_error.as_ref())
+    }
 }

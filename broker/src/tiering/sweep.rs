@@ -2,31 +2,50 @@
 //!
 //! | object | decision |
 //! |---|---|
+//! | any, during the hold after a take-over | keep |
+//! | a [take-over](super::take_overs) has spared it | keep |
 //! | the catalog lists it, from the log start on | keep |
+//! | above the log start, while a listed object is missing: it may have the last copy of those records | keep |
 //! | of a later leader epoch than the catalog's | keep |
 //! | of the catalog's epoch, from the remote end on: the leader may still commit it | keep |
-//! | any other, also of a deleted topic, and each older catalog | delete |
+//! | any other, also of a deleted topic | delete |
 //!
-//! Such an object is never needed again, so a late request or a deposed controller does no harm. Unknown folders and missing
-//! objects are only counted. Reads no clock and starts no task.
+//! Such an object is never needed again, so a late request or a deposed controller does no harm. Of the catalogs and of the
+//! copies of the schemas, the newest few stay. Unknown folders are only counted. Reads no clock and starts no task.
 
-use std::collections::BTreeSet;
+mod partition;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
-use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
-use thalweg_remote::{Chain, Listing, Objects};
-use thalweg_storage::Head;
-use thalweg_storage::object::{CATALOG_FOLDER, ObjectName, partition_folder};
+use thalweg_protocol::{PartitionIndex, TimestampMs, TopicId, TopicPartition};
+use thalweg_remote::{Objects, Store, StoreError, object_names};
+use thalweg_storage::object::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER};
 
-use super::catalogs::find_ownership;
-use crate::cluster::{Catalog, CatalogName, Image, Ownership};
+#[cfg(test)]
+pub(super) use self::partition::is_decided;
+use self::partition::{Examined, examine};
+use super::catalogs::{find_ownership, names_in, read_catalog, store_catalog};
+use super::take_overs::TakeOvers;
+use crate::cluster::{Catalog, CatalogName, ControllerRequest, Image, Ownership};
+
+/// The number of catalogs, and of copies of the schemas, that stay up to the catalog of a sweep.
+pub const VERSIONS_KEPT: usize = 4;
 
 /// The deletions after one check of the newest catalog.
 const BATCH_MAX: usize = 256;
 
 const DELETIONS_AT_ONCE: usize = 8;
+
+#[derive(Clone, Copy, Debug)]
+pub struct SweepOptions {
+    /// How long nothing is deleted after a take-over.
+    pub hold: Duration,
+    /// Every so many sweeps list a partition even if it can have no needless objects.
+    pub listing_period: usize,
+}
 
 /// The result of a sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,161 +53,258 @@ pub struct Sweep {
     pub deleted_objects: u64,
     /// Objects that the catalog lists, and that the store lacks.
     pub missing_objects: u64,
+    /// The partitions of the missing objects.
+    pub incomplete: Vec<TopicPartition>,
+    pub spared_objects: u64,
     pub unknown_folders: u64,
     /// Why it has ended early, or skipped a partition or an object.
     pub problem: Option<String>,
 }
 
-/// Sweeps the whole store once. `image` returns the current metadata.
-pub async fn sweep(
-    objects: &Objects,
-    catalog: &Catalog,
-    image: &(dyn Fn() -> Arc<Image> + Sync),
-) -> Sweep {
-    let mut sweeper =
-        Sweeper { objects, catalog, image, batch: Vec::new(), result: Sweep::default() };
-    if let Err(problem) = sweeper.run().await {
-        sweeper.result.problem = Some(problem);
+impl Sweep {
+    /// The request that makes the disks keep the records of the incomplete partitions.
+    pub fn report(&self, image: &Image) -> Option<ControllerRequest> {
+        let mut partitions = self.incomplete.clone();
+        // A new report would keep a check that is under way from ending the suspicion.
+        partitions
+            .retain(|at| image.tiering().head(*at).is_some_and(|head| head.suspicion.is_none()));
+        let is_news = !partitions.is_empty();
+        is_news.then_some(ControllerRequest::SuspectObjects { partitions, reads_records: false })
     }
-    sweeper.result
 }
 
-struct Sweeper<'a> {
+/// The sweeps of one controller. Drop it after a cancelled sweep.
+#[derive(Debug)]
+pub struct Sweeper {
+    options: SweepOptions,
+    take_overs: TakeOvers,
+    was_held: bool,
+    /// The partitions in which the last sweep has left nothing to do.
+    examined: BTreeMap<TopicPartition, Examined>,
+}
+
+impl Sweeper {
+    pub fn new(options: SweepOptions) -> Self {
+        Self {
+            options,
+            take_overs: TakeOvers::default(),
+            was_held: false,
+            examined: BTreeMap::new(),
+        }
+    }
+
+    /// The end of the hold after the last take-over before the catalog `own`, which may have passed.
+    pub async fn hold_end(
+        &mut self,
+        store: &dyn Store,
+        own: CatalogName,
+    ) -> Result<Option<TimestampMs>, StoreError> {
+        if !self.take_overs.is_current(own) {
+            self.take_overs = TakeOvers::read(store, own).await?;
+        }
+        Ok(self.take_overs.hold_end(self.options.hold))
+    }
+
+    /// Sweeps the store once. `image` returns the current metadata. Without a time, a hold continues.
+    pub async fn sweep(
+        &mut self,
+        objects: &Objects,
+        catalog: &Catalog,
+        image: &(dyn Fn() -> Arc<Image> + Sync),
+        now: Option<TimestampMs>,
+    ) -> Sweep {
+        let is_held = match self.hold_end(&**objects.store(), catalog.label().name).await {
+            Ok(end) => end.is_some_and(|end| now.is_none_or(|now| now < end)),
+            Err(error) => return Sweep { problem: Some(error.to_string()), ..Sweep::default() },
+        };
+        if std::mem::replace(&mut self.was_held, is_held) != is_held {
+            self.examined.clear();
+        }
+        let batch = Vec::new();
+        let mut run =
+            Run { sweeper: self, objects, catalog, image, batch, result: Sweep::default() };
+        if let Err(problem) = run.sweep_store().await {
+            run.result.problem = Some(problem);
+        }
+        for deletion in std::mem::take(&mut run.batch) {
+            run.leave(&deletion);
+        }
+        run.result
+    }
+}
+
+struct Deletion {
+    key: String,
+    partition: Option<TopicPartition>,
+}
+
+struct Run<'a> {
+    sweeper: &'a mut Sweeper,
     objects: &'a Objects,
     catalog: &'a Catalog,
     image: &'a (dyn Fn() -> Arc<Image> + Sync),
-    /// The keys that wait for their deletion.
-    batch: Vec<String>,
+    /// The deletions that have not succeeded yet.
+    batch: Vec<Deletion>,
     result: Sweep,
 }
 
-impl Sweeper<'_> {
-    async fn run(&mut self) -> Result<(), String> {
+impl Run<'_> {
+    async fn sweep_store(&mut self) -> Result<(), String> {
         self.check_ownership().await?;
-        let own = self.catalog.label().name;
-        for listed in self.list(CATALOG_FOLDER).await?.objects {
-            if let Some(older) = CatalogName::parse(&listed.name).filter(|name| *name < own) {
-                self.delete(older.key()).await?;
+        if let Err(error) = self.mend_catalog().await {
+            self.result.problem = Some(error.to_string());
+        }
+        let saved = self.catalog.image();
+        self.sweeper.examined.retain(|at, _| saved.partition(*at).is_some());
+        self.sweep_versions(CATALOG_FOLDER).await?;
+        // The whole folder of a tiered topic may be missing.
+        let mut topics: BTreeSet<_> = saved.tiered_topics().map(|topic| topic.id).collect();
+        for folder in self.objects.store().list("").await.map_err(in_words)?.folders {
+            match (folder.as_str(), folder.parse::<TopicId>()) {
+                (CATALOG_FOLDER, _) => {}
+                (SCHEMAS_FOLDER, _) => self.sweep_versions(SCHEMAS_FOLDER).await?,
+                (_, Ok(topic)) => topics.extend([topic]),
+                (_, Err(_)) => self.result.unknown_folders += 1,
             }
         }
-        for folder in self.list("").await?.folders {
-            if let Ok(topic) = folder.parse() {
-                self.sweep_topic(topic, &folder).await?;
-            } else if folder != CATALOG_FOLDER {
-                self.result.unknown_folders += 1;
-            }
+        for topic in topics {
+            self.sweep_topic(topic).await?;
         }
         self.flush().await
     }
 
-    async fn sweep_topic(&mut self, topic: TopicId, folder: &str) -> Result<(), String> {
-        let saved = self.catalog.image();
-        let is_deleted = saved.topic(topic).is_none();
-        if is_deleted && !saved.was_deleted(topic) {
-            let now = (self.image)();
-            let is_newer = now.topic(topic).is_some() || now.was_deleted(topic);
-            self.result.unknown_folders += u64::from(!is_newer);
+    /// A quiet cluster writes no further catalog, so it must not keep a damaged one.
+    async fn mend_catalog(&self) -> Result<(), StoreError> {
+        let store = &**self.objects.store();
+        let Some(Err(damage)) = read_catalog(store, self.catalog.label().name).await? else {
             return Ok(());
-        }
-        for index in self.list(folder).await?.folders {
-            let Ok(index) = index.parse() else { continue };
-            let at = TopicPartition::new(topic, PartitionIndex::new(index));
-            let listed = self.list(&partition_folder(at)).await?.objects;
-            let mut names: Vec<_> =
-                listed.iter().filter_map(|it| ObjectName::parse(&it.name)).collect();
-            if !is_deleted {
-                names = self.needless(at, names).await;
-            }
-            for name in names {
-                self.delete(name.key(at)).await?;
+        };
+        tracing::warn!(%damage, "writing the catalog again");
+        store_catalog(store, self.catalog.label().name, self.catalog.encode()).await
+    }
+
+    /// Sweeps a folder whose objects have the names of catalogs.
+    async fn sweep_versions(&mut self, folder: &str) -> Result<(), String> {
+        let own = self.catalog.label().name;
+        let mut names = names_in(&**self.objects.store(), folder).await.map_err(in_words)?;
+        names.retain(|name| *name <= own);
+        let older = names.len().saturating_sub(VERSIONS_KEPT);
+        for (name, next) in names.iter().zip(names.iter().skip(1)).take(older) {
+            let is_held = self.sweeper.was_held && name.era() < own.era();
+            let is_last_of_era = name.era() < next.era();
+            let is_kept = folder == CATALOG_FOLDER && self.sweeper.take_overs.keeps(*name);
+            if !is_held && !is_last_of_era && !is_kept {
+                self.delete(Deletion { key: format!("{folder}/{name}"), partition: None }).await?;
             }
         }
         Ok(())
     }
 
-    /// Reads the list of the partition only if the names do not show which objects it has.
-    async fn needless(
+    async fn sweep_topic(&mut self, id: TopicId) -> Result<(), String> {
+        let saved = self.catalog.image();
+        if let Some(topic) = saved.topic(id) {
+            for at in topic.partition_ids() {
+                self.sweep_partition(at).await?;
+            }
+        } else if saved.was_deleted(id) {
+            self.sweep_deleted(id).await?;
+        } else {
+            let now = (self.image)();
+            let is_newer = now.topic(id).is_some() || now.was_deleted(id);
+            self.result.unknown_folders += u64::from(!is_newer);
+        }
+        Ok(())
+    }
+
+    async fn sweep_deleted(&mut self, topic: TopicId) -> Result<(), String> {
+        let store = &**self.objects.store();
+        for index in store.list(&topic.to_string()).await.map_err(in_words)?.folders {
+            let Ok(index) = index.parse() else { continue };
+            let at = TopicPartition::new(topic, PartitionIndex::new(index));
+            self.delete_objects(at, object_names(store, at).await.map_err(in_words)?).await?;
+        }
+        Ok(())
+    }
+
+    async fn sweep_partition(&mut self, at: TopicPartition) -> Result<(), String> {
+        let last = self.sweeper.examined.remove(&at);
+        let last = last.filter(|last| !last.is_listing_due(self.sweeper.options.listing_period));
+        let findings = examine(self.objects, self.catalog, at, last).await.map_err(in_words)?;
+        self.result.missing_objects += findings.missing_objects;
+        self.result.incomplete.extend((findings.missing_objects > 0).then_some(at));
+        self.result.problem = findings.problem.or(self.result.problem.take());
+        self.sweeper.examined.extend(findings.examined.map(|examined| (at, examined)));
+        let deleted = self.delete_objects(at, findings.needless).await;
+        if deleted.is_err() {
+            self.sweeper.examined.remove(&at);
+        }
+        deleted
+    }
+
+    async fn delete_objects(
         &mut self,
         at: TopicPartition,
-        mut names: Vec<ObjectName>,
-    ) -> Vec<ObjectName> {
-        let Some(epoch) = self.catalog.leader_epoch(at) else { return Vec::new() };
-        let head = self.catalog.image().tiering().head(at).unwrap_or(Head::at(Offset::ZERO));
-        names.retain(|name| is_decided(name, epoch, &head));
-        let Some(chain) = Chain::of(at, &head) else { return names };
-        let is_inside =
-            |name: &&ObjectName| name.end > head.log_start && name.first < head.remote_end;
-        let mut needed: BTreeSet<ObjectName> = names.iter().filter(is_inside).copied().collect();
-        if !is_chain(&needed, &chain) {
-            let listed = match self.objects.all(&chain).await {
-                Ok(listed) => listed,
-                Err(error) => {
-                    self.result.problem = Some(format!("partition {at} is skipped: {error}"));
-                    return Vec::new();
-                }
-            };
-            let missing = listed.iter().filter(|object| !needed.contains(&object.name));
-            self.result.missing_objects += missing.count() as u64;
-            needed = listed.iter().map(|object| object.name).collect();
+        names: Vec<ObjectName>,
+    ) -> Result<(), String> {
+        for name in names {
+            if self.sweeper.take_overs.spares(at, &name) {
+                self.result.spared_objects += 1;
+                // The next sweep counts them again.
+                self.sweeper.examined.remove(&at);
+            } else if !self.sweeper.was_held {
+                self.delete(Deletion { key: name.key(at), partition: Some(at) }).await?;
+            }
         }
-        names.retain(|name| !needed.contains(name));
-        names
+        Ok(())
     }
 
-    async fn list(&self, folder: &str) -> Result<Listing, String> {
-        self.objects.store().list(folder).await.map_err(|error| error.to_string())
-    }
-
-    async fn delete(&mut self, key: String) -> Result<(), String> {
-        self.batch.push(key);
+    async fn delete(&mut self, deletion: Deletion) -> Result<(), String> {
+        self.batch.push(deletion);
         if self.batch.len() >= BATCH_MAX { self.flush().await } else { Ok(()) }
     }
 
     async fn flush(&mut self) -> Result<(), String> {
-        let keys = std::mem::take(&mut self.batch);
-        if !keys.is_empty() {
+        if !self.batch.is_empty() {
             self.check_ownership().await?;
         }
-        for keys in keys.chunks(DELETIONS_AT_ONCE) {
+        while !self.batch.is_empty() {
+            let count = self.batch.len().min(DELETIONS_AT_ONCE);
+            let next: Vec<_> = self.batch.drain(..count).collect();
             let requests: Vec<_> =
-                keys.iter().map(|key| self.objects.store().delete(key)).collect();
-            for deleted in join_all(requests).await {
-                match deleted {
-                    Ok(()) => self.result.deleted_objects += 1,
-                    Err(error) if error.is_transient() => return Err(error.to_string()),
-                    // A retention policy of the bucket may hold only this object.
-                    Err(error) => self.result.problem = Some(error.to_string()),
-                }
+                next.iter().map(|it| self.objects.store().delete(&it.key)).collect();
+            let mut outage = None;
+            for (deletion, deleted) in next.iter().zip(join_all(requests).await) {
+                let Err(error) = deleted else {
+                    self.result.deleted_objects += 1;
+                    continue;
+                };
+                self.leave(deletion);
+                // After another error the sweep goes on: a retention policy of the bucket may hold only this object.
+                self.result.problem = Some(error.to_string());
+                outage = outage.or(error.is_transient().then_some(error));
             }
+            outage.map_or(Ok(()), |error| Err(in_words(error)))?;
         }
         Ok(())
     }
 
+    /// Leaves a deletion to the next sweep.
+    fn leave(&mut self, deletion: &Deletion) {
+        if let Some(at) = deletion.partition {
+            self.sweeper.examined.remove(&at);
+        }
+    }
+
     async fn check_ownership(&self) -> Result<(), String> {
         let found = find_ownership(&**self.objects.store(), self.image).await;
-        if found.map_err(|it| it.to_string())?.1 == Ownership::Owner {
+        if found.map_err(in_words)?.1 == Ownership::Owner {
             return Ok(());
         }
         Err("the newest catalog in the store is not this cluster's".to_owned())
     }
 }
 
-/// Whether an object can no longer join a head that has this epoch and remote end.
-pub(super) fn is_decided(name: &ObjectName, epoch: LeaderEpoch, head: &Head) -> bool {
-    let mut is_passed = name.first < head.remote_end;
-    if planted(Defect::SweepPending) {
-        is_passed = true;
-    }
-    let mut is_of_epoch = name.epoch == epoch;
-    if planted(Defect::SweepLaterEpochs) {
-        is_of_epoch = true;
-    }
-    name.epoch < epoch || is_of_epoch && is_passed
-}
-
-/// Whether the names lead from the log start to the last object, without a gap or an overlap.
-fn is_chain(names: &BTreeSet<ObjectName>, chain: &Chain) -> bool {
-    names.first().is_some_and(|first| first.first <= chain.log_start)
-        && names.last() == Some(&chain.last.name)
-        && names.iter().zip(names.iter().skip(1)).all(|(one, next)| one.end == next.first)
+#[expect(clippy::needless_pass_by_value, reason = "an argument of `map_err`")]
+fn in_words(error: StoreError) -> String {
+    error.to_string()
 }

@@ -47,6 +47,7 @@ fn planner(partitions: i32) -> Uploads {
         epoch: LeaderEpoch::new(3),
         head: Head::at(Offset::ZERO),
         is_enabled: true,
+        pending_markers: Vec::new(),
         local_start: Offset::ZERO,
         uploadable_end: Offset::new(10),
         high_watermark: Offset::new(10),
@@ -71,7 +72,14 @@ fn object_is_stored_once_and_then_committed() {
     assert_eq!(order.name, (LeaderEpoch::new(3), 7), "the name may exist");
     let (object, bytes) = (ObjectRef::sample(0, 10, 3), Bytes::from_static(b"records"));
     let list = ObjectList::default().with(object);
-    let built = BuiltObject { partition: AT, object, bytes, list, has_doubts: false };
+    let built = BuiltObject {
+        partition: AT,
+        object,
+        bytes,
+        list,
+        pending_markers: Vec::new(),
+        has_doubts: false,
+    };
     let steps = after_check(Ownership::Owner, &|it| it.built(*job, Ok(built.clone()), NOW));
     let [UploadStep::Upload(job, _)] = &steps[..] else { panic!("committed early: {steps:?}") };
     // A commit without an answer is repeated, and the object is left alone.
@@ -94,7 +102,14 @@ fn partitions_take_turns_between_two_observations() {
                     (job.partition, ObjectRef::sample(0, 10, 3), Bytes::new());
                 let list = order.earlier.with(object);
                 built.push(partition);
-                let object = BuiltObject { partition, object, bytes, list, has_doubts: false };
+                let object = BuiltObject {
+                    partition,
+                    object,
+                    bytes,
+                    list,
+                    pending_markers: Vec::new(),
+                    has_doubts: false,
+                };
                 uploads.built(job, Ok(object), NOW);
             }
             UploadStep::Upload(job, _) => uploads.stored(job, Ok(()), NOW),
@@ -145,7 +160,13 @@ async fn backlog_is_measured_only_after_a_change() {
     });
     let retention = RetentionLimits { ms: None, bytes: None };
     let (partition, settings) = (trimmed_leader(), TierSettings { retention, uploads: true });
-    let mut led = Led { partition, epoch: LeaderEpoch::FIRST, head: None, settings };
+    let mut led = Led {
+        partition,
+        epoch: LeaderEpoch::FIRST,
+        head: None,
+        pending_markers: Vec::new(),
+        settings,
+    };
     // The paused clock does not advance while a blocking thread works.
     for (remote_end, measurements) in [(2, 1), (2, 1), (3, 2)] {
         led.head = Some(Head::at(Offset::new(remote_end)));
@@ -159,7 +180,13 @@ async fn backlog_is_measured_only_after_a_change() {
 fn old_image_does_not_raise_the_log_start() {
     let retention = RetentionLimits { ms: None, bytes: None };
     let settings = TierSettings { retention, uploads: true };
-    let led = Led { partition: trimmed_leader(), epoch: LeaderEpoch::FIRST, head: None, settings };
+    let led = Led {
+        partition: trimmed_leader(),
+        epoch: LeaderEpoch::FIRST,
+        head: None,
+        pending_markers: Vec::new(),
+        settings,
+    };
     let round = LogStarts::default().round(&[RetentionFacts::of(&led)], Some(TimestampMs::new(5)));
     assert!(round.raises.is_empty(), "{round:?}");
 }
@@ -172,6 +199,7 @@ fn deleted_records_are_not_stored_as_a_lost_range() {
         offsets: Offset::ZERO..Offset::new(3),
         name: (LeaderEpoch::FIRST, 7),
         earlier: ObjectList::default(),
+        pending_markers: Vec::new(),
         log_start: Offset::ZERO,
         limits: ObjectLimits::default(),
     };

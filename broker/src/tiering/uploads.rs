@@ -148,9 +148,10 @@ impl Uploads {
         let mut former = std::mem::take(&mut self.partitions);
         for facts in all {
             let known = former.remove(&facts.partition).filter(|it| it.epoch() == facts.epoch);
-            let mut partition = known.unwrap_or_else(|| PartitionUploads::new(facts));
+            let mut partition = known.unwrap_or_else(|| PartitionUploads::new(facts.clone()));
+            let at = facts.partition;
             partition.observe(facts, now);
-            self.partitions.insert(facts.partition, partition);
+            self.partitions.insert(at, partition);
         }
         self.changed = self.partitions.keys().copied().collect();
         self.due.clear();

@@ -30,6 +30,17 @@ pub struct Head {
     pub begun_end: Offset,
     /// The remote end in the catalog that was written last.
     pub saved_end: Offset,
+    pub suspicion: Option<Suspicion>,
+}
+
+/// A report that the store may lack objects. The disks keep all their records until the leader has
+/// checked the objects, and has stored the missing objects again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Suspicion {
+    /// Tells reports apart, so that a check ends no report that was made meanwhile.
+    pub number: u64,
+    /// Whether the check reads all bytes, and not only the trailers.
+    pub reads_records: bool,
 }
 
 impl Head {
@@ -43,6 +54,7 @@ impl Head {
             uploaded_bytes: 0,
             begun_end: Offset::ZERO,
             saved_end: Offset::ZERO,
+            suspicion: None,
         }
     }
 

@@ -56,7 +56,7 @@ pub use compaction::{
     TombstonesKeptFrom, WithLog, compact, repair,
 };
 pub use error::{LogError, ReadError};
-pub use head::Head;
+pub use head::{Head, Suspicion};
 pub use index::{AbortedFile, ChecksumFormat, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, ListedBatch};
 pub use journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalReport, JournalUsage,

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use thalweg_protocol::native::{
     ApiError, AttachRemoteRequest, AttachRemoteResponse, DescribeRemoteRequest,
-    DescribeRemoteResponse, DescribeTiersRequest, DescribedCatalog, TieredPartition,
-    VerifyRemoteRequest, VerifyRemoteResponse,
+    DescribeRemoteResponse, DescribeTiersRequest, DescribedCatalog, ListCatalogsRequest,
+    ListCatalogsResponse, TieredPartition, VerifyRemoteRequest, VerifyRemoteResponse,
 };
 use thalweg_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId, TimestampMs,
@@ -77,6 +77,8 @@ pub struct RemoteSweep {
     pub unknown_folders: u64,
     /// Why it has ended early, or skipped a partition.
     pub problem: Option<String>,
+    /// The number of objects that stay, because their records were deleted before a take-over.
+    pub spared_objects: u64,
 }
 
 /// The store, as one broker sees it.
@@ -109,6 +111,8 @@ pub struct RemoteStatus {
     pub sweep: Option<RemoteSweep>,
     /// The number of topics that get no leaders until the store is attached.
     pub awaiting_topics: u32,
+    /// Nothing is deleted in the store until this time, because of the last take-over. It may have passed.
+    pub hold_end: Option<TimestampMs>,
     /// The tiered partitions that have a leader, by topic and partition.
     pub partitions: Vec<PartitionTiers>,
 }
@@ -204,6 +208,53 @@ pub struct RemoteAttachment {
     pub skipped_topics: Vec<String>,
     /// The records of this cluster that may be lost.
     pub replaced: Vec<ReplacedOffsets>,
+    /// Other records that readers will not get.
+    pub hidden: Vec<HiddenOffsets>,
+    /// The number of versions of schemas that return from the store.
+    pub restored_schemas: u32,
+    /// How long nothing is deleted in the store.
+    pub hold: Duration,
+    /// Sentences for people.
+    pub warnings: Vec<String>,
+}
+
+/// Offsets that readers will not get after an attachment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HiddenOffsets {
+    /// The name of the topic.
+    pub topic: String,
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// The offsets.
+    pub offsets: Range<Offset>,
+    /// `deleted` if the catalog has deleted records of this cluster; `expired` if their retention has passed; `missing` if the
+    /// store lacks their objects; `abandoned` if only a catalog that is not adopted lists them.
+    pub cause: String,
+}
+
+/// The result of [`Admin::list_catalogs`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoredCatalogs {
+    /// The newest first.
+    pub catalogs: Vec<StoredCatalog>,
+    /// The keys of the newest copies of the schemas, if they are damaged.
+    pub damaged_schemas: Vec<String>,
+}
+
+/// A catalog in the store, which may be damaged.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoredCatalog {
+    /// Its name in the store.
+    pub name: String,
+    /// The time of its content, if it can be read.
+    pub time: Option<TimestampMs>,
+    /// The number of its tiered topics.
+    pub topics: u32,
+    /// Why it cannot be read.
+    pub problem: Option<String>,
 }
 
 impl Admin {
@@ -211,6 +262,31 @@ impl Admin {
     /// do not respond within two seconds.
     pub async fn describe_tiers(&self, topic: &str) -> Result<Vec<PartitionTiers>, AdminError> {
         self.tiers(Some(vec![topic.to_owned()])).await
+    }
+
+    /// Like [`Self::describe_tiers`], for all tiered topics that the user may describe.
+    pub async fn describe_all_tiers(&self) -> Result<Vec<PartitionTiers>, AdminError> {
+        self.tiers(None).await
+    }
+
+    /// Has a broker read and verify all catalogs in its store, and the newest copy of the schemas.
+    pub async fn list_catalogs(&self) -> Result<StoredCatalogs, AdminError> {
+        let mut listed = StoredCatalogs::default();
+        let mut request = ListCatalogsRequest { before: None };
+        loop {
+            let accept = |answer: ListCatalogsResponse, _| Ok(answer);
+            let answer =
+                self.router.ask_cluster("list the catalogs", Target::Any, &request, accept).await?;
+            listed.damaged_schemas.extend(answer.damaged_schemas);
+            listed.catalogs.extend(answer.catalogs.into_iter().map(|it| StoredCatalog {
+                name: it.name,
+                time: it.time,
+                topics: it.topics,
+                problem: it.problem,
+            }));
+            let Some(next) = answer.next else { return Ok(listed) };
+            request.before = Some(next);
+        }
     }
 
     /// The first offset on the disk of a partition's leader. Without tiering it equals the log start.
@@ -269,21 +345,46 @@ impl Admin {
     /// Attaches the store after a recovery or a restore, or to a new cluster. Tiered topics then continue from the newest
     /// catalog. Their partitions get leaders after this returns.
     pub async fn attach_remote(&self, how: AttachRemote) -> Result<RemoteAttachment, AdminError> {
-        self.attach(how, false).await
+        self.attach(how, None, false).await
     }
 
     /// Returns the effect that [`Self::attach_remote`] would have, and changes nothing.
     pub async fn validate_attach(&self, how: AttachRemote) -> Result<RemoteAttachment, AdminError> {
-        self.attach(how, true).await
+        self.attach(how, None, true).await
+    }
+
+    /// Like [`Self::attach_remote`], but continues from the catalog with this name.
+    pub async fn attach_remote_at(
+        &self,
+        how: AttachRemote,
+        catalog: &str,
+    ) -> Result<RemoteAttachment, AdminError> {
+        self.attach(how, Some(catalog), false).await
+    }
+
+    /// Returns the effect that [`Self::attach_remote_at`] would have, and changes nothing.
+    pub async fn validate_attach_at(
+        &self,
+        how: AttachRemote,
+        catalog: &str,
+    ) -> Result<RemoteAttachment, AdminError> {
+        self.attach(how, Some(catalog), true).await
     }
 
     async fn attach(
         &self,
         AttachRemote { take_over, ignore_catalog, discard_local }: AttachRemote,
+        catalog: Option<&str>,
         validate_only: bool,
     ) -> Result<RemoteAttachment, AdminError> {
-        let request =
-            AttachRemoteRequest { take_over, ignore_catalog, discard_local, validate_only };
+        let catalog = catalog.map(str::to_owned);
+        let request = AttachRemoteRequest {
+            take_over,
+            ignore_catalog,
+            discard_local,
+            validate_only,
+            catalog,
+        };
         let judge = |answer, _| Ok(attachment(answer));
         self.router.ask_cluster("attach the store", Target::Controller, &request, judge).await
     }
@@ -308,6 +409,7 @@ impl RemoteStatus {
         let DescribeRemoteResponse { broker, url, state, problem, newest_catalog, .. } = answer;
         self.brokers.push(BrokerStore { broker, url, state, problem, newest_catalog });
         self.awaiting_topics = self.awaiting_topics.max(answer.awaiting_topics);
+        self.hold_end = self.hold_end.max(answer.hold_end);
         let catalogs = self.catalog.take().into_iter().chain(answer.own_catalog.map(catalog));
         self.catalog = catalogs.max_by(|one, other| one.name.cmp(&other.name));
         let sweep = answer.sweep.map(|it| RemoteSweep {
@@ -316,6 +418,7 @@ impl RemoteStatus {
             missing_objects: it.missing_objects,
             unknown_folders: it.unknown_folders,
             problem: it.problem,
+            spared_objects: it.spared_objects,
         });
         self.sweep = self.sweep.take().into_iter().chain(sweep).max_by_key(|it| it.time);
     }
@@ -359,6 +462,12 @@ fn attachment(answer: AttachRemoteResponse) -> RemoteAttachment {
         partition: it.partition,
         offsets: it.start..it.end,
     });
+    let hidden = answer.hidden.into_iter().map(|it| HiddenOffsets {
+        topic: it.topic,
+        partition: it.partition,
+        offsets: it.start..it.end,
+        cause: it.cause,
+    });
     RemoteAttachment {
         catalog: answer.catalog.map(catalog),
         is_changed: answer.is_changed,
@@ -367,5 +476,9 @@ fn attachment(answer: AttachRemoteResponse) -> RemoteAttachment {
         created_topics: answer.created_topics,
         skipped_topics: answer.skipped_topics,
         replaced: replaced.collect(),
+        hidden: hidden.collect(),
+        restored_schemas: answer.restored_schemas,
+        hold: Duration::from_millis(answer.hold_ms),
+        warnings: answer.warnings,
     }
 }

@@ -175,11 +175,13 @@ apis! {
     /// The parts of partitions that are on the disks and in the store.
     DescribeTiers(DescribeTiersRequest) = 90, "describe_tiers", 0..=0;
     /// The state of the store, its catalog and the last sweep.
-    DescribeRemote(DescribeRemoteRequest) = 91, "describe_remote", 0..=0;
+    DescribeRemote(DescribeRemoteRequest) = 91, "describe_remote", 0..=1;
     /// Checks the objects of a partition in the store.
     VerifyRemote(VerifyRemoteRequest) = 92, "verify_remote", 0..=0;
     /// Attaches the store after a loss of metadata.
-    AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 0..=0;
+    AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 0..=1;
+    /// Reads and verifies the catalogs in the store.
+    ListCatalogs(ListCatalogsRequest) = 94, "list_catalogs", 0..=0;
     /// A call of the schema registry's REST API.
     CallRegistry(CallRegistryRequest) = 100, "call_registry", 0..=0;
     /// Appends the batches of another cluster to mirrors.

@@ -16,6 +16,8 @@ message! {
         pub discard_local: bool,
         /// Check only; change nothing.
         pub validate_only: bool,
+        /// The name of the catalog to continue from; none: the newest.
+        pub catalog: Option<String> where version >= 1,
     }
 
     /// The effect of the request. Partitions get their leaders after the response.
@@ -34,6 +36,28 @@ message! {
         pub skipped_topics: Vec<String>,
         /// Records of this cluster that may be lost.
         pub replaced: Vec<ReplacedRecords>,
+        /// Other records that readers will not get.
+        pub hidden: Vec<HiddenRecords> where version >= 1,
+        /// The number of versions of schemas that return from the store.
+        pub restored_schemas: u32 where version >= 1,
+        /// How long nothing is deleted in the store.
+        pub hold_ms: u64 where version >= 1,
+        /// Sentences for people.
+        pub warnings: Vec<String> where version >= 1,
+    }
+
+    /// Offsets that readers will not get after the attachment.
+    pub struct HiddenRecords {
+        /// The name of the topic.
+        pub topic: String,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// The first offset.
+        pub start: Offset,
+        /// The offset after the last.
+        pub end: Offset,
+        /// `deleted`, `expired`, `missing` or `abandoned`.
+        pub cause: String,
     }
 
     /// Offsets at which the history in the store replaces that of the cluster.
@@ -52,4 +76,8 @@ message! {
 impl Request for AttachRemoteRequest {
     const API: Api = Api::AttachRemote;
     type Response = AttachRemoteResponse;
+
+    fn version_needed(&self) -> u16 {
+        u16::from(self.catalog.is_some())
+    }
 }

@@ -26,6 +26,8 @@ message! {
         pub awaiting_topics: u32,
         /// The last sweep of the responding broker.
         pub sweep: Option<DescribedSweep>,
+        /// From the controller: until then nothing is deleted after the last take-over.
+        pub hold_end: Option<TimestampMs> where version >= 1,
     }
 
     /// A catalog.
@@ -48,6 +50,8 @@ message! {
         pub unknown_folders: u64,
         /// Why it has ended early, or skipped a partition.
         pub problem: Option<String>,
+        /// Objects that stay, because their records were deleted before a take-over.
+        pub spared_objects: u64 where version >= 1,
     }
 }
 

@@ -47,6 +47,7 @@ mod handshake;
 mod header;
 mod init_producer;
 mod leader_epoch;
+mod list_catalogs;
 mod list_groups;
 mod list_offsets;
 mod list_problems;
@@ -79,7 +80,9 @@ pub use api::{Api, ApiRange, Request};
 pub use append_mirrored::{
     AppendMirroredRequest, AppendMirroredResponse, MirroredEnds, MirroredPartition,
 };
-pub use attach_remote::{AttachRemoteRequest, AttachRemoteResponse, ReplacedRecords};
+pub use attach_remote::{
+    AttachRemoteRequest, AttachRemoteResponse, HiddenRecords, ReplacedRecords,
+};
 pub use authenticate::{AuthenticateRequest, AuthenticateResponse};
 pub use broker_settings::{AppliedSetting, BrokerSettingsRequest, BrokerSettingsResponse};
 pub use call_registry::{CallRegistryRequest, CallRegistryResponse, RegistryLeader, SCHEMAS_TOPIC};
@@ -162,6 +165,7 @@ pub use leader_epoch::{
     LeaderEpochPartition, LeaderEpochRequest, LeaderEpochResponse, LeaderEpochTopic,
     PartitionEpochEnd, TopicEpochEnds,
 };
+pub use list_catalogs::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};
 pub use list_groups::{
     GroupKind, GroupState, ListGroupsRequest, ListGroupsResponse, ListedGroup, MissingShard,
 };

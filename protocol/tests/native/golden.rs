@@ -189,6 +189,9 @@ fn remote_requests_match_vectors() {
     check(remote_samples::describe_remote());
     check(remote_samples::verify_remote());
     check(remote_samples::attach_remote());
+    check_version("describe_remote_1", 1, remote_samples::describe_remote_1());
+    check_version("attach_remote_1", 1, remote_samples::attach_remote_1());
+    check(remote_samples::list_catalogs());
 }
 
 #[test]

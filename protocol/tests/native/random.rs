@@ -489,17 +489,22 @@ messages! {
     BlockingTransaction { producer, first_offset }
     DescribeRemoteRequest {}
     DescribeRemoteResponse {
-        broker, url, state, problem, newest_catalog, own_catalog, awaiting_topics, sweep,
+        broker, url, state, problem, newest_catalog, own_catalog, awaiting_topics, sweep, hold_end,
     }
     DescribedCatalog { name, time }
-    DescribedSweep { time, deleted_objects, missing_objects, unknown_folders, problem }
+    DescribedSweep { time, deleted_objects, missing_objects, unknown_folders, problem, spared_objects }
     VerifyRemoteRequest { topic, partition, from, records }
     VerifyRemoteResponse { next, objects, bytes, damaged }
     DamagedObject { key, start, end, problem }
-    AttachRemoteRequest { take_over, ignore_catalog, discard_local, validate_only }
+    AttachRemoteRequest { take_over, ignore_catalog, discard_local, validate_only, catalog }
     AttachRemoteResponse {
         catalog, is_changed, is_adopted, partitions, created_topics, skipped_topics, replaced,
+        hidden, restored_schemas, hold_ms, warnings,
     }
+    HiddenRecords { topic, partition, start, end, cause }
+    ListCatalogsRequest { before }
+    ListCatalogsResponse { catalogs, next, damaged_schemas }
+    ListedCatalog { name, time, topics, problem }
     ReplacedRecords { topic, partition, start, end }
     CallRegistryRequest { method, path, body }
     CallRegistryResponse { status, body, error, leader }

@@ -53,9 +53,18 @@ pub(crate) fn describe_remote() -> (DescribeRemoteRequest, DescribeRemoteRespons
                 missing_objects: 0,
                 unknown_folders: 1,
                 problem: None,
+                spared_objects: 0,
             }),
+            hold_end: None,
         },
     )
+}
+
+pub(crate) fn describe_remote_1() -> (DescribeRemoteRequest, DescribeRemoteResponse) {
+    let (request, mut response) = describe_remote();
+    response.sweep.as_mut().unwrap().spared_objects = 3;
+    response.hold_end = Some(TimestampMs::new(1_700_000_000_000));
+    (request, response)
 }
 
 pub(crate) fn verify_remote() -> (VerifyRemoteRequest, VerifyRemoteResponse) {
@@ -87,6 +96,7 @@ pub(crate) fn attach_remote() -> (AttachRemoteRequest, AttachRemoteResponse) {
             ignore_catalog: false,
             discard_local: false,
             validate_only: true,
+            catalog: None,
         },
         AttachRemoteResponse {
             catalog: Some(DescribedCatalog {
@@ -104,6 +114,44 @@ pub(crate) fn attach_remote() -> (AttachRemoteRequest, AttachRemoteResponse) {
                 start: Offset::new(40),
                 end: Offset::new(80),
             }],
+            hidden: vec![],
+            restored_schemas: 0,
+            hold_ms: 0,
+            warnings: vec![],
         },
+    )
+}
+
+pub(crate) fn attach_remote_1() -> (AttachRemoteRequest, AttachRemoteResponse) {
+    let (request, response) = attach_remote();
+    let hidden = HiddenRecords {
+        topic: "events".into(),
+        partition: PartitionIndex::new(1),
+        start: Offset::new(0),
+        end: Offset::new(40),
+        cause: "expired".into(),
+    };
+    (
+        AttachRemoteRequest { catalog: Some("7-42".into()), ..request },
+        AttachRemoteResponse {
+            hidden: vec![hidden],
+            restored_schemas: 5,
+            hold_ms: 60_000,
+            warnings: vec!["old".into()],
+            ..response
+        },
+    )
+}
+
+pub(crate) fn list_catalogs() -> (ListCatalogsRequest, ListCatalogsResponse) {
+    let listed = ListedCatalog {
+        name: "7-42".into(),
+        time: Some(TimestampMs::new(1_700_000_000_000)),
+        topics: 2,
+        problem: None,
+    };
+    (
+        ListCatalogsRequest { before: Some("8-42".into()) },
+        ListCatalogsResponse { catalogs: vec![listed], next: None, damaged_schemas: vec![] },
     )
 }

@@ -39,6 +39,18 @@ pub(super) struct Location {
     /// Allow an endpoint without TLS on another machine
     #[arg(long, help_heading = HEADING)]
     store_allow_cleartext: bool,
+    /// Put the name of an S3 bucket into the host name, and not into the path
+    #[arg(long, help_heading = HEADING)]
+    store_bucket_in_host: bool,
+    /// Reach the bucket through this HTTP proxy
+    #[arg(long, value_name = "URL", help_heading = HEADING)]
+    store_proxy: Option<String>,
+    /// Ask S3 for this encryption in each write: `AES256`, `aws:kms` or `aws:kms:dsse`
+    #[arg(long, value_name = "NAME", help_heading = HEADING)]
+    store_encryption: Option<String>,
+    /// The key for `aws:kms`
+    #[arg(long, value_name = "ID", help_heading = HEADING)]
+    store_kms_key: Option<String>,
 }
 
 impl Location {
@@ -69,6 +81,10 @@ impl Location {
             credentials_file: self.store_credentials_file.clone(),
             cloud_identity: self.store_cloud_identity,
             allow_cleartext: self.store_allow_cleartext,
+            bucket_in_host: self.store_bucket_in_host,
+            encryption: self.store_encryption.clone(),
+            kms_key: self.store_kms_key.clone(),
+            proxy: self.store_proxy.clone(),
         };
         match url {
             Some(url) => Ok(Some((url, Backend::open(&options).map_err(|it| refused(&it))?))),

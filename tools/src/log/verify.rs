@@ -12,7 +12,8 @@ use thalweg_protocol::Offset;
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_storage::{
     AbortedFile, EpochTable, FileKind, FileName, FolderName, Identity, JOURNAL_CHECKPOINT_FILE,
-    JOURNAL_FOLDER, JournalReport, LogDir, PartitionMetadata, StartMark, inspect_journal, outdated_segments,
+    JOURNAL_FOLDER, JournalReport, LogDir, PartitionMetadata, StartMark, inspect_journal,
+    outdated_segments,
 };
 
 use super::checkpoints::{self, Kind};
@@ -111,7 +112,9 @@ fn check_folder(
     let failed = |error| Failure::failed(format!("cannot read {}: {error}", folder.display()));
     for base in outdated_segments(&OsFileSystem, folder, files).map_err(failed)? {
         let what = "the segment is from before a compaction; a broker sets it aside";
-        findings.damages.push(Finding::of_file(&FileName::new(base, FileKind::Log).path(folder), what));
+        findings
+            .damages
+            .push(Finding::of_file(&FileName::new(base, FileKind::Log).path(folder), what));
     }
     partition.check(folder, findings, progress).map_err(failed)
 }

@@ -20,9 +20,12 @@ pub(crate) struct AttachArgs {
     /// whose store another cluster has taken over
     #[arg(long)]
     ignore_catalog: bool,
-    /// Accept that the catalog replaces records that this cluster has acknowledged (default: refuse, and name their offsets)
+    /// Accept that records which still exist are replaced or hidden (default: refuse, and name their offsets)
     #[arg(long)]
     discard_local: bool,
+    /// Continue from this catalog of `thalweg remote catalogs` (default: the newest)
+    #[arg(long, value_name = "NAME", conflicts_with = "ignore_catalog")]
+    catalog: Option<String>,
     /// Only show what would change
     #[arg(long)]
     dry_run: bool,
@@ -35,9 +38,11 @@ pub(crate) struct AttachArgs {
 
 impl AttachArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let Self { take_over, ignore_catalog, discard_local, dry_run, yes, connect } = self;
+        let Self { take_over, ignore_catalog, discard_local, catalog, dry_run, yes, connect } =
+            self;
         let admin = connect.client()?.admin();
-        let options = AttachOptions { take_over, ignore_catalog, discard_local, dry_run };
+        let catalog = catalog.as_deref();
+        let options = AttachOptions { catalog, take_over, ignore_catalog, discard_local, dry_run };
         if !dry_run && !yes {
             let plan = remote::attach(&admin, AttachOptions { dry_run: true, ..options }).await?;
             if !plan.changed {

@@ -4,6 +4,7 @@ use clap::Subcommand;
 use thalweg_operations::failure::Failure;
 
 use super::attach::AttachArgs;
+use super::catalogs::CatalogsArgs;
 use super::status::StatusArgs;
 use super::verify::VerifyArgs;
 use crate::console::Console;
@@ -14,8 +15,10 @@ use crate::runtime::runtime;
 pub(crate) enum RemoteCommand {
     /// Show the store, the age of its catalog, and the size and backlog of each tiered topic
     Status(StatusArgs),
-    /// Check the objects in the store; the exit code is 1 if any is damaged, missing or not checked
+    /// Check the objects and the catalogs in the store; the exit code is 1 if any is damaged, missing or not checked
     Verify(VerifyArgs),
+    /// List the catalogs in the store, from which an attach can continue
+    Catalogs(CatalogsArgs),
     /// Continue the tiered topics from the store: after a recovery or a restore, or in a new cluster
     Attach(AttachArgs),
 }
@@ -26,6 +29,7 @@ impl RemoteCommand {
             match self {
                 Self::Status(args) => args.run(console).await,
                 Self::Verify(args) => args.run(console).await,
+                Self::Catalogs(args) => args.run(console).await,
                 Self::Attach(args) => args.run(console).await,
             }
         })

@@ -1,6 +1,7 @@
 //! `thalweg remote`: shows, verifies and attaches the store of tiered topics.
 
 mod attach;
+mod catalogs;
 mod command;
 mod status;
 mod verify;

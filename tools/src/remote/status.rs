@@ -39,6 +39,12 @@ impl StatusArgs {
             let deleted = values::count(sweep.deleted_objects, "object");
             console.line(&format!("sweep: deleted {deleted} {} ago", age(sweep.age_ms)))?;
         }
+        if let Some(left) = status.hold_ms {
+            console.line(&format!(
+                "hold: after the take-over, no object is deleted for another {}",
+                age(left)
+            ))?;
+        }
         for (kind, lines) in [("problem", &status.problems), ("note", &status.notes)] {
             for line in lines {
                 console.line(&format!("{kind}: {line}"))?;
@@ -82,6 +88,6 @@ fn topics(status: &StoreStatus) -> Table {
     table
 }
 
-fn age(ms: u64) -> String {
+pub(super) fn age(ms: u64) -> String {
     values::age(Duration::from_millis(ms))
 }

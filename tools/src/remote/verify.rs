@@ -62,6 +62,11 @@ impl VerifyArgs {
             values::count(verification.partitions, "partition"),
             values::grouped(verification.damaged.len()),
         ))?;
+        if let Some(count) = verification.catalogs {
+            let damaged = verification.catalog_problems.len();
+            console
+                .line(&format!("checked {}: {damaged} damaged", values::count(count, "catalog")))?;
+        }
         for finding in verification.findings() {
             console.line(&finding)?;
         }

@@ -146,17 +146,20 @@ pub(super) fn moves(figures: &Figures) -> Page {
 
 /// Topics with their rates; internal topics only on request.
 pub(super) fn topics(figures: &Figures, with_internal: bool) -> Page {
-    let mut page = page(&[
+    let has_store = figures.topics.iter().any(|it| it.is_tiered);
+    let mut columns = vec![
         ("topic", 0),
         ("partitions", 10),
         ("rec/s", 7),
         ("bytes/s", 9),
         ("records", 8),
         ("size", 8),
-    ]);
+    ];
+    columns.extend(has_store.then_some(("in store", 8)));
+    let mut page = page(&columns);
     let shown = figures.topics.iter().filter(|it| with_internal || !it.internal);
     page.rows.extend(shown.map(|it| {
-        let cells = vec![
+        let mut cells = vec![
             text(&it.topic),
             number(it.partitions.len()),
             maybe(it.records_per_second, rate(Rate::records)),
@@ -164,6 +167,7 @@ pub(super) fn topics(figures: &Figures, with_internal: bool) -> Page {
             number(it.records),
             size(it.bytes),
         ];
+        cells.extend(has_store.then(|| maybe(it.remote_bytes.map(u64::cast_signed), size)));
         (it.topic.clone(), cells)
     }));
     page

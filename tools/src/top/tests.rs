@@ -47,6 +47,7 @@ fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {
 
 fn sample(at: u64, topics: Vec<DescribedTopic>) -> Sample {
     Sample {
+        remote_bytes: std::collections::BTreeMap::new(),
         at: Duration::from_secs(at),
         cluster: samples::cluster(Vec::new()),
         silent: Vec::new(),

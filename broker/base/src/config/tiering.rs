@@ -24,6 +24,14 @@ settings! {
         ca_file: Option<PathBuf> = None, FILE;
         /// Whether `endpoint` may begin with http:// although it is on another machine.
         allow_cleartext: bool = false, SWITCH;
+        /// Whether the name of an S3 bucket is a part of the host name, as in `BUCKET.s3.example`, and not of the path.
+        bucket_in_host: bool = false, SWITCH;
+        /// The HTTP proxy through which the store is reached. Not set: none, whatever the environment says.
+        proxy: Option<Text> = None, Allowed::Form("a URL such as \"http://proxy.example:3128\"");
+        /// The encryption that each write to S3 asks for, for a policy that demands it. Not set: the bucket's default.
+        encryption: Option<Text> = None, Allowed::Form("\"AES256\", \"aws:kms\" or \"aws:kms:dsse\"");
+        /// The key for `aws:kms`. Not set: Amazon's default key.
+        kms_key: Option<Text> = None, Allowed::Form("the id or the ARN of a key");
         /// The file with the keys for the bucket, in lines such as `AWS_ACCESS_KEY_ID=...`. It is reloaded when it changes.
         credentials_file: Option<PathBuf> = None, FILE;
         /// Whether credentials come from the environment and from the cloud's metadata service. A bucket needs this setting
@@ -37,6 +45,8 @@ settings! {
         /// The time between the sweeps that delete needless objects, and the least age of the catalog from which a sweep works.
         /// Old catalogs pile up in this time, and each check of the store lists them all.
         sweep_delay_ms: Millis = Millis::hours(1), Allowed::Time(Millis::new(10), Millis::hours(24));
+        /// How long no object and no catalog of the former owner is deleted after `thalweg remote attach --take-over`.
+        take_over_hold_ms: Millis = Millis::hours(7 * 24), Allowed::Time(Millis::new(0), Millis::hours(366 * 24));
         /// Memory for the store: half for uploads, and half for the cache of reads. Not set: under a memory limit of less
         /// than 2 GiB for the broker's container or service, a sixteenth of that limit.
         memory_bytes_max: ByteSize = ByteSize::mib(256), Allowed::Size(ByteSize::mib(1), ByteSize::gib(1024));

@@ -540,6 +540,8 @@ metrics! {
         "Sweeps that have ended early or skipped a partition.";
     TIERING_SWEPT_OBJECTS = Counter, "thalweg_tiering_swept_objects_total", Count, [],
         "Objects and old catalogs that sweeps have deleted.";
+    TIERING_MENDED_OBJECTS = Counter, "thalweg_tiering_mended_objects_total", Count, [],
+        "Missing or damaged objects that were stored again from the disk.";
     TIERING_MISSING_OBJECTS = Gauge, "thalweg_tiering_missing_objects", Count, [],
         "Objects that the catalog of the last sweep lists, and that the store lacks.";
     TIERING_UNKNOWN_FOLDERS = Gauge, "thalweg_tiering_unknown_folders", Count, [],

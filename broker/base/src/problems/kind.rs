@@ -130,6 +130,9 @@ kinds! {
         "the disks keep the records meanwhile; check that the brokers may write to the store, and that it has space";
     ObjectsMissing = "objects-missing", Warning, ["ThalwegObjectsDamaged"],
         "remove any expiry rule of the bucket; `thalweg remote verify` names the objects";
+    SweepFails = "sweep-fails", Warning, ["ThalwegSweepsFail"],
+        "deleted records stay in the store meanwhile; check that the brokers may delete there, and any retention policy of the \
+         bucket";
 
     // mirrors
     MirrorStopped = "mirror-stopped", Warning, ["ThalwegMirrorStopped"],

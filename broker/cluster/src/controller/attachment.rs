@@ -4,8 +4,9 @@
 //!    They keep the retention that was in force, whatever this cluster's defaults are.
 //!    If that may cost the cluster records of its own, the order must accept the loss.
 //! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are compared as after a recovery.
-//! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it then writes a catalog with a
-//!    much higher number; its partitions get leaders once that catalog is written.
+//! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it then writes a catalog of the
+//!    next era; its partitions get leaders once that catalog is written.
+//! 4. The disks keep their records until the leaders have checked the objects.
 
 use std::sync::Arc;
 
@@ -19,21 +20,20 @@ use super::partition_draft::PartitionDraft;
 use super::placement::{Placement, index};
 use super::plan::Plan;
 use super::topic_settings::TopicSettings;
-use super::{Refusal, Rules, replicas};
+use super::{Refusal, Rules, heads, replicas};
 use crate::metadata::catalog::Catalog;
 use crate::metadata::field::fields;
 use crate::metadata::image::{Configs, Factor, Image, Topic};
 use crate::metadata::record::{
     HeadsChanged, PartitionsAdded, Record, StoreClaimChanged, TopicCreated, TopicsGone,
 };
-use crate::metadata::tiering::{
-    CATALOGS_SKIPPED, CatalogName, KnownCatalog, Ownership, StoreClaim,
-};
+use crate::metadata::tiering::{CatalogName, ERA_LENGTH, KnownCatalog, Ownership, StoreClaim};
 
 /// The most partitions that a refusal names.
 const NAMED_MAX: usize = 10;
 
 fields! {
+    #[derive(Default)]
     pub struct AttachOrder {
         /// The newest catalog in the store, with its bytes.
         pub newest: Option<(CatalogName, Bytes)>,
@@ -43,6 +43,8 @@ fields! {
         pub ignore_catalog: bool,
         /// Whether the catalog may replace records that only this cluster has.
         pub discard_local: bool,
+        /// An older catalog that takes the place of the newest catalog.
+        pub chosen: Option<(CatalogName, Bytes)> = since 6 else None,
     }
 
     /// The effect of an [`AttachOrder`].
@@ -76,7 +78,8 @@ pub(crate) fn attach(
     order: &AttachOrder,
     rules: &Rules,
 ) -> Result<(Vec<Record>, Attachment), Refusal> {
-    let (claim, newest) = (image.tiering().claim(), order.newest.as_ref().map(|(name, _)| *name));
+    let claim = image.tiering().claim();
+    let newest = order.newest.as_ref().map(|(name, _)| *name);
     let catalog = read_catalog(order)?;
     let mut attachment =
         Attachment { catalog: catalog.as_ref().map(Catalog::label), ..Attachment::default() };
@@ -87,36 +90,77 @@ pub(crate) fn attach(
     if planted(Defect::AttachKeepsHeads) {
         attachment.is_adopted = false;
     }
+    check_options(image, order, ownership)?;
     let mut plan = Plan::on(image);
-    if let Some(catalog) = catalog.as_ref().filter(|_| attachment.is_adopted) {
-        check_is_newer(claim, catalog.label().name)?;
+    if let Some((catalog, newest)) = catalog.as_ref().zip(newest).filter(|_| attachment.is_adopted)
+    {
+        check_is_newer(claim, newest)?;
         attachment.replaced = replaced_ranges(image, catalog.image());
+        adopt(&mut plan, catalog, rules, &mut attachment)?;
         if !order.discard_local {
             check_none_is_replaced(&attachment.replaced)?;
+            check_none_is_skipped(&attachment.skipped, order)?;
         }
-        adopt(&mut plan, catalog, rules, &mut attachment)?;
     }
     if attachment.is_changed {
-        plan.change_partitions(
-            |_| true,
-            |_, topic, draft| {
-                skip_epochs(topic, catalog.as_ref(), draft);
-            },
-        )?;
-        let mut skipped = CATALOGS_SKIPPED;
-        if planted(Defect::AttachWithNextNumber) {
-            skipped = 1;
-        }
-        // The catalog of an earlier take-over may still arrive.
-        let last = newest.map(|newest| image.tiering().known_catalogs().fold(newest, Ord::max));
-        let number = last.map_or(0, |last| last.number).saturating_add(skipped);
-        let awaiting = if order.take_over { tiered_ids(plan.image()) } else { Vec::new() };
-        let take_over = order.take_over.then_some(number);
-        change_claim(&mut plan, StoreClaim { awaiting, take_over, ..StoreClaim::default() })?;
+        let passed_over = order.newest.as_ref().filter(|_| order.chosen.is_some());
+        let passed_over = passed_over.and_then(|(name, bytes)| Catalog::decode(*name, bytes).ok());
+        let catalogs: Vec<_> = catalog.into_iter().chain(passed_over).collect();
+        plan.change_partitions(|_| true, |_, topic, draft| skip_epochs(topic, &catalogs, draft))?;
+        let with_heads: Vec<_> = plan.image().tiering().heads().map(|(at, _)| at).collect();
+        plan.add(heads::suspect(plan.image(), &with_heads, false))?;
+        let claim = StoreClaim {
+            awaiting: if order.take_over { tiered_ids(plan.image()) } else { Vec::new() },
+            take_over: order.take_over.then(|| first_number(image, newest)),
+            attachments: claim.attachments.saturating_add(1),
+            ..StoreClaim::default()
+        };
+        change_claim(&mut plan, claim)?;
     }
     let partitions: usize = plan.image().tiered_topics().map(|it| it.partitions.len()).sum();
     attachment.partitions = u32::try_from(partitions).unwrap_or(u32::MAX);
     Ok((plan.into_records(), attachment))
+}
+
+/// The number of the first catalog after a take-over of a store with this `newest` catalog.
+fn first_number(image: &Image, newest: Option<CatalogName>) -> u64 {
+    let Some(newest) = newest else { return ERA_LENGTH };
+    // The catalog of an earlier take-over may still arrive.
+    let last = image.tiering().known_catalogs().fold(newest, Ord::max);
+    if planted(Defect::AttachWithNextNumber) {
+        return last.number + 1;
+    }
+    (last.era() + 1).saturating_mul(ERA_LENGTH).saturating_add(1)
+}
+
+fn check_options(image: &Image, order: &AttachOrder, ownership: Ownership) -> Result<(), Refusal> {
+    let has_objects = image.tiering().heads().any(|(_, head)| head.last.is_some());
+    let gives_up_all =
+        order.ignore_catalog && order.take_over && ownership == Ownership::Foreign && !has_objects;
+    let reason = if order.chosen.is_some() && ownership == Ownership::Owner {
+        "this cluster has written the newest catalog; attach a new cluster to return to an older catalog"
+    } else if gives_up_all && !order.discard_local {
+        "this cluster has no lists of objects of its own, so --ignore-catalog would give up all records in the store. Choose \
+         an intact catalog from `thalweg remote catalogs` with --catalog, give this cluster another prefix, or accept that \
+         with --discard-local"
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::Attach { reason: reason.to_owned() })
+}
+
+/// The deletion may have been the tidying after a drill.
+fn check_none_is_skipped(skipped: &[TopicName], order: &AttachOrder) -> Result<(), Refusal> {
+    let Some((first, others)) = skipped.split_first().filter(|_| order.take_over) else {
+        return Ok(());
+    };
+    let more =
+        if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let reason = format!(
+        "this cluster has deleted topic {first}{more}, which the store still has, and cannot bring a deleted topic back. Take \
+         the store over with a new cluster, or go on without it with --discard-local; the store then keeps its objects"
+    );
+    Err(Refusal::Attach { reason })
 }
 
 /// Keeps the tiered partitions from getting leaders until the store is attached, because the store may have records that the
@@ -141,12 +185,12 @@ fn tiered_ids(image: &Image) -> Vec<TopicId> {
 }
 
 fn read_catalog(order: &AttachOrder) -> Result<Option<Catalog>, Refusal> {
-    let reason = match order.newest.as_ref().map(|(name, bytes)| Catalog::decode(*name, bytes)) {
+    let source = order.chosen.as_ref().or(order.newest.as_ref());
+    let reason = match source.map(|(name, bytes)| Catalog::decode(*name, bytes)) {
         Some(Ok(catalog)) => return Ok(Some(catalog)),
         _ if order.ignore_catalog => return Ok(None),
         Some(Err(error)) => format!(
-            "{error}; remove that object to use the catalog before it, or keep this cluster's own lists of objects with \
-             --ignore-catalog"
+            "{error}; `thalweg remote catalogs` lists the other catalogs, and --catalog chooses among them"
         ),
         None => "it has no catalog; check the bucket and the prefix in tiering.url, and that a folder is mounted. If the \
                  store is new, or lost for good, use --ignore-catalog"
@@ -188,13 +232,13 @@ fn check_none_is_replaced(replaced: &[ReplacedRange]) -> Result<(), Refusal> {
     Err(Refusal::Attach { reason })
 }
 
-fn skip_epochs(topic: &Topic, catalog: Option<&Catalog>, draft: &mut PartitionDraft<'_>) {
+fn skip_epochs(topic: &Topic, catalogs: &[Catalog], draft: &mut PartitionDraft<'_>) {
     if planted(Defect::AttachKeepsEpochs) {
         return draft.compare_again(1);
     }
     let at = TopicPartition::new(topic.id, draft.entry().index);
     // A topic that is not tiered may have objects, too, and may be tiered later.
-    if let Some(epoch) = catalog.and_then(|catalog| catalog.leader_epoch(at)) {
+    if let Some(epoch) = catalogs.iter().filter_map(|catalog| catalog.leader_epoch(at)).max() {
         draft.raise_above(epoch);
     }
     if topic.is_tiered() {
@@ -227,7 +271,9 @@ fn adopt(
     let topics = catalog.deleted.iter().copied().filter(is_news).collect();
     let mut heads = catalog.tiering().heads_since(image.tiering());
     heads.retain(|(at, _)| image.partition(*at).is_some());
-    plan.add(vec![TopicsGone { topics }.into(), HeadsChanged { heads }.into()])
+    let mut pending_markers = catalog.tiering().all_pending_markers();
+    pending_markers.retain(|(at, _)| image.partition(*at).is_some());
+    plan.add(vec![TopicsGone { topics }.into(), HeadsChanged { heads, pending_markers }.into()])
 }
 
 /// The topic without partitions.

@@ -4,7 +4,10 @@
 //! |---|---|---|
 //! | raise a start | the leader epoch is current | creates the head, or raises its log start |
 //! | extend | the leader epoch is current, and the objects begin at the remote end | sets the last object and the remote end |
+//! | suspect | the partition has objects | the disks keep all records |
+//! | clear a suspicion | no report has replaced it | local retention continues |
 //! | begin a catalog | the heads are still those of the catalog | copies each remote end to the begun end |
+//! | confirm the schemas | the leader epoch of `_schemas` is current | the catalog may be stored |
 //! | confirm a catalog | it was begun last | copies each begun end to the saved end |
 //!
 //! So late or repeated requests do no harm.
@@ -13,17 +16,17 @@ use std::collections::BTreeMap;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicPartition};
-use thalweg_storage::Head;
-use thalweg_storage::object::ObjectRef;
+use thalweg_storage::object::{ObjectRef, PendingMarker};
+use thalweg_storage::{Head, Suspicion};
 
 use super::plan::Plan;
 use super::{Each, Refusal, election, replicas};
 use crate::metadata::field::fields;
 use crate::metadata::image::Image;
 use crate::metadata::record::{
-    CatalogBegun, CatalogWritten, HeadsChanged, Record, StoreProblemChanged,
+    CatalogBegun, CatalogWritten, HeadsChanged, Record, StoreClaimChanged, StoreProblemChanged,
 };
-use crate::metadata::tiering::{CatalogName, KnownCatalog, StoreProblem};
+use crate::metadata::tiering::{CatalogName, KnownCatalog, StoreClaim, StoreProblem};
 
 fields! {
     /// A leader's request for a head with at least this log start.
@@ -35,7 +38,6 @@ fields! {
     }
 
     /// Consecutive objects that a leader has stored.
-    #[derive(Copy)]
     pub struct Extension {
         pub partition: TopicPartition,
         pub leader_epoch: LeaderEpoch,
@@ -46,6 +48,8 @@ fields! {
         pub newest: TimestampMs,
         /// The size of their batches.
         pub bytes: u64,
+        /// Those of the last object.
+        pub pending_markers: Vec<PendingMarker> = since 6 else Vec::new(),
     }
 }
 
@@ -53,7 +57,7 @@ pub(crate) fn raise_starts(image: &Image, raises: &[StartRaise]) -> (Vec<Record>
     change_heads(
         image,
         raises,
-        |raise| raise.partition,
+        |raise| (raise.partition, &[]),
         |raise, head| {
             let mut is_current = check_leader(image, raise.partition, raise.leader_epoch)?;
             if planted(Defect::RaiseInAnyEpoch) {
@@ -71,9 +75,9 @@ pub(crate) fn extend(image: &Image, extensions: &[Extension]) -> (Vec<Record>, E
     change_heads(
         image,
         extensions,
-        |extension| extension.partition,
+        |extension| (extension.partition, &extension.pending_markers),
         |extension, head| {
-            let Extension { partition, leader_epoch, first, last, newest, bytes } = *extension;
+            let Extension { partition, leader_epoch, first, last, newest, bytes, .. } = *extension;
             let mut is_current = check_leader(image, partition, leader_epoch)?;
             if planted(Defect::ExtendInAnyEpoch) {
                 is_current = true;
@@ -98,23 +102,58 @@ pub(crate) fn extend(image: &Image, extensions: &[Extension]) -> (Vec<Record>, E
     )
 }
 
-/// Plans each part on the result of the earlier parts. One record has all changed heads.
+/// Makes the disks keep the records of these partitions until their leaders have checked the objects.
+pub(crate) fn suspect(
+    image: &Image,
+    partitions: &[TopicPartition],
+    reads_records: bool,
+) -> Vec<Record> {
+    let number = image.tiering().claim().revision;
+    let change = |at: &TopicPartition, head: Option<Head>| {
+        let head = head.filter(|head| head.last.is_some());
+        let head = head.ok_or_else(|| outdated(*at, "it has no objects"))?;
+        let reads_records = reads_records || head.suspicion.is_some_and(|it| it.reads_records);
+        Ok(Head { suspicion: Some(Suspicion { number, reads_records }), ..head })
+    };
+    change_heads(image, partitions, |at| (*at, &[]), change).0
+}
+
+pub(crate) fn clear_suspicions(
+    image: &Image,
+    checked: &[(TopicPartition, Suspicion)],
+) -> Vec<Record> {
+    let change = |(at, suspicion): &(TopicPartition, Suspicion), head: Option<Head>| {
+        let head = head.filter(|head| head.suspicion == Some(*suspicion));
+        let head = head.ok_or_else(|| outdated(*at, "it has another suspicion"))?;
+        Ok(Head { suspicion: None, ..head })
+    };
+    change_heads(image, checked, |(at, _)| (*at, &[]), change).0
+}
+
+/// Plans each part on the result of the earlier parts. One record has all changed heads. `target` returns the partition of a
+/// part, and the pending markers of its new last object.
 fn change_heads<T>(
     image: &Image,
     parts: &[T],
-    partition: impl Fn(&T) -> TopicPartition,
+    target: impl Fn(&T) -> (TopicPartition, &[PendingMarker]),
     change: impl Fn(&T, Option<Head>) -> Result<Head, Refusal>,
 ) -> (Vec<Record>, Each<()>) {
-    let (mut changed, mut results) = (BTreeMap::new(), Vec::new());
+    let mut changed = BTreeMap::new();
+    let mut pending_markers = Vec::new();
+    let mut results = Vec::new();
     for part in parts {
-        let at = partition(part);
+        let (at, markers) = target(part);
         let old = changed.get(&at).copied().or_else(|| image.tiering().head(at));
         let new = change(part, old);
         changed.extend(new.iter().filter(|new| Some(**new) != old).map(|new| (at, *new)));
+        if new.is_ok() && !markers.is_empty() {
+            pending_markers.push((at, markers.to_vec()));
+        }
         results.push(new.map(drop));
     }
     let heads: Vec<_> = changed.into_iter().map(|(at, head)| (at, Some(head))).collect();
-    (Vec::from_iter((!heads.is_empty()).then(|| HeadsChanged { heads }.into())), results)
+    let record = (!heads.is_empty()).then(|| HeadsChanged { heads, pending_markers }.into());
+    (Vec::from_iter(record), results)
 }
 
 /// Whether `epoch` is current. Refuses a partition that is not tiered.
@@ -145,6 +184,21 @@ pub(crate) fn begin_catalog(
         return Err(Refusal::OutdatedCatalog { name: catalog.name });
     }
     Ok(vec![CatalogBegun { catalog }.into()])
+}
+
+/// A deposed leader of `_schemas` may lack the newest schemas.
+pub(crate) fn confirm_schemas(
+    image: &Image,
+    name: CatalogName,
+    leader_epoch: LeaderEpoch,
+) -> Result<Vec<Record>, Refusal> {
+    let partition = image.stored_registry().and_then(|topic| topic.partitions.first());
+    let is_current = partition.is_some_and(|partition| partition.leader_epoch == leader_epoch);
+    if !is_current || image.tiering().known_catalogs().last() != Some(name) {
+        return Err(Refusal::OutdatedCatalog { name });
+    }
+    let claim = StoreClaim { schemas_stored: Some(name), ..image.tiering().claim().clone() };
+    Ok(vec![StoreClaimChanged { claim }.into()])
 }
 
 /// The first catalog of a take-over also ends the wait of the tiered partitions.

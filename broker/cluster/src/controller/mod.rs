@@ -75,7 +75,10 @@ pub(crate) use cluster_settings::change_settings;
 pub(crate) use defaults::report_defaults;
 pub(crate) use drain::{check_drained, drain};
 pub(crate) use group_configs::change_group_configs;
-pub(crate) use heads::{begin_catalog, confirm_catalog, extend, raise_starts, report_store};
+pub(crate) use heads::{
+    begin_catalog, clear_suspicions, confirm_catalog, confirm_schemas, extend, raise_starts,
+    report_store, suspect,
+};
 pub(crate) use isr::change_isr;
 pub(crate) use mirrors::promote;
 pub(crate) use move_requests::{finish_moves, move_replicas};

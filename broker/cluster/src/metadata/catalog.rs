@@ -8,12 +8,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use thalweg_base::config::{Defaults, TopicConfig, TopicOverrides};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use thalweg_storage::Head;
 
 use super::cluster_settings::{ClusterSettings, SettingEdit};
 use super::entry_id::EntryId;
 use super::image::{Configs, Image, Topic};
+use super::record::WITNESSES_SINCE;
 use super::tiering::{CatalogName, KnownCatalog, StoreClaim, Tiering};
 use crate::log::stored::{decode_snapshot, encode_snapshot};
 use crate::log::stored_error::StoredError;
@@ -37,6 +39,7 @@ impl Catalog {
         let mut tiering = Tiering::default();
         for (at, head) in image.tiering.heads() {
             tiering.set_head(at, Some(saved(head)));
+            tiering.set_pending_markers(at, image.tiering.pending_markers(at));
         }
         tiering.set_claim(StoreClaim { written: Some(label), ..StoreClaim::default() });
         let image = Image {
@@ -79,20 +82,26 @@ impl Catalog {
         &self.image
     }
 
-    /// Whether it has the defaults of its cluster. A catalog of 0.3.0 lacks them.
-    fn has_defaults(&self) -> bool {
-        !self.image.settings().defaults(BrokerId::NONE).topics.is_empty()
+    /// The defaults of its cluster for retention. A catalog of 0.3.0 lacks them.
+    fn defaults(&self) -> Option<TopicOverrides> {
+        Some(self.image.settings().defaults(BrokerId::NONE).topics).filter(|it| !it.is_empty())
+    }
+
+    /// Whether it tells how long a topic that sets nothing keeps its records.
+    pub fn tells_retention(&self) -> bool {
+        self.defaults().is_some()
+    }
+
+    /// The defaults under which its topics continue. If the retention is unknown, they keep all records.
+    pub fn defaults_in_force(&self) -> TopicOverrides {
+        let unlimited = [("retention.ms".to_owned(), "-1".to_owned())];
+        self.defaults().unwrap_or_else(|| TopicOverrides::stored(unlimited.into()))
     }
 
     /// The settings with which a topic that sets nothing keeps its records under `defaults` as it did in the catalog's cluster.
-    /// If that is unknown, it keeps all records.
     pub(crate) fn retention_under(&self, defaults: &TopicOverrides) -> Configs {
-        let stored = self.image.settings().defaults(BrokerId::NONE).topics;
-        let unlimited = [("retention.ms".to_owned(), "-1".to_owned())];
-        let former =
-            if self.has_defaults() { stored } else { TopicOverrides::stored(unlimited.into()) };
         let current = retention_of(defaults);
-        let mut settings = retention_of(&former);
+        let mut settings = retention_of(&self.defaults_in_force());
         settings.retain(|name, value| current.get(name) != Some(value));
         settings
     }
@@ -139,8 +148,27 @@ fn retention_defaults(image: &Image) -> ClusterSettings {
     settings
 }
 
+impl Image {
+    /// The topic of the built-in schema registry, if the store gets its schemas.
+    pub fn stored_registry(&self) -> Option<&Arc<Topic>> {
+        let topic = self.topic_named(SCHEMAS_TOPIC).filter(|topic| topic.is_registry());
+        topic.filter(|_| self.metadata_version >= WITNESSES_SINCE)
+    }
+
+    /// Whether the catalog that was begun last lists new records whose schemas the store may lack.
+    pub fn catalog_awaits_schemas(&self) -> bool {
+        let claim = self.tiering.claim();
+        self.stored_registry().is_some()
+            && claim.begun.last().is_some_and(|last| claim.schemas_stored != Some(last.name))
+            && self
+                .tiering
+                .heads()
+                .any(|(_, head)| head.last.is_some() && head.saved_end < head.begun_end)
+    }
+}
+
 const fn saved(head: Head) -> Head {
-    Head { begun_end: head.remote_end, saved_end: head.remote_end, ..head }
+    Head { begun_end: head.remote_end, saved_end: head.remote_end, suspicion: None, ..head }
 }
 
 fn in_words(error: StoredError) -> String {

@@ -15,6 +15,7 @@ use thalweg_protocol::{
     TopicId, TopicName, TopicPartition,
 };
 use thalweg_storage::Head;
+use thalweg_storage::object::PendingMarker;
 
 use super::cluster_settings::SettingEdit;
 use super::field::{Field, fields};
@@ -202,10 +203,10 @@ kinds! {
     SettingsChanged = 31, versions [4];
     ProducerIdsGranted = 32, versions [5];
     GroupConfigChanged = 33, versions [5];
-    HeadsChanged = 34, versions [5];
+    HeadsChanged = 34, versions [5, 6];
     CatalogBegun = 35, versions [5];
     CatalogWritten = 36, versions [5];
-    StoreClaimChanged = 37, versions [5];
+    StoreClaimChanged = 37, versions [5, 6];
     StoreProblemChanged = 38, versions [5];
 }
 
@@ -472,6 +473,8 @@ fields! {
     pub struct HeadsChanged {
         /// `None` removes a head.
         pub heads: Vec<(TopicPartition, Option<Head>)>,
+        /// A head with another last object has no pending markers unless they are here.
+        pub pending_markers: Vec<(TopicPartition, Vec<PendingMarker>)> = since 6 else Vec::new(),
     }
 
     /// The controller is about to store a catalog. Copies each remote end to the begun end.
@@ -485,7 +488,8 @@ fields! {
         pub name: CatalogName,
     }
 
-    /// Replaces the cluster's claim to the store: at a recovery, a restore or an attachment, and in a snapshot.
+    /// Replaces the cluster's claim to the store: at a recovery, a restore or an attachment, for stored schemas, and in a
+    /// snapshot.
     pub struct StoreClaimChanged {
         pub claim: StoreClaim,
     }

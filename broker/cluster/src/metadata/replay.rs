@@ -172,6 +172,9 @@ impl Image {
             }
             self.tiering.set_head(partition, head);
         }
+        for (partition, markers) in &record.pending_markers {
+            self.tiering.set_pending_markers(*partition, markers);
+        }
         Ok(())
     }
 

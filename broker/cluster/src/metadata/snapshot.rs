@@ -126,7 +126,8 @@ fn topic_record(topic: &Arc<Topic>) -> Record {
 /// The claim follows the heads, because each head raises the revision.
 fn tiering_records(tiering: &Tiering) -> impl Iterator<Item = Record> {
     let heads: Vec<_> = tiering.heads().map(|(at, head)| (at, Some(head))).collect();
-    let heads = (!heads.is_empty()).then(|| Record::from(HeadsChanged { heads }));
+    let pending_markers = tiering.all_pending_markers();
+    let heads = (!heads.is_empty()).then(|| Record::from(HeadsChanged { heads, pending_markers }));
     let claim = Some(tiering.claim().clone()).filter(|claim| *claim != StoreClaim::default());
     let problems = tiering.problems().iter().map(|(broker, problem)| {
         Record::from(StoreProblemChanged { broker: *broker, problem: Some(*problem) })

@@ -15,17 +15,21 @@ use std::fmt;
 use std::sync::Arc;
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
-use thalweg_protocol::{BrokerId, Offset, TimestampMs, TopicId, TopicPartition, encode_struct};
-use thalweg_storage::Head;
-use thalweg_storage::object::{CATALOG_FOLDER, ObjectRef};
+use thalweg_protocol::{
+    BrokerId, Offset, ProducerPair, TimestampMs, TopicId, TopicPartition, encode_struct,
+};
+use thalweg_storage::object::{CATALOG_FOLDER, ObjectRef, PendingMarker};
+use thalweg_storage::{Head, Suspicion};
 
 use super::field::{Field, fields, variants};
 use crate::access::SharedMap;
 
-/// More catalogs than a former owner can write before it finds the first catalog of a take-over. The take-over of a store
-/// without catalogs begins with this number, and any other take-over with a higher number.
-pub(crate) const CATALOGS_SKIPPED: u64 = 1_000_000;
+/// Each take-over begins an *era*: its first catalog has a number from the next multiple of this length on. A former owner
+/// cannot write so many catalogs before it finds that catalog. Only the take-over of a store without catalogs begins with
+/// exactly this number.
+pub(crate) const ERA_LENGTH: u64 = 1_000_000_000_000;
 
 fields! {
     /// The name of a catalog. The newest catalog has the largest name.
@@ -57,6 +61,10 @@ fields! {
         pub take_over: Option<u64>,
         /// Increases with each change of the heads or of this claim.
         pub revision: u64,
+        /// The last catalog for whose records the store has the schemas.
+        pub schemas_stored: Option<CatalogName> = since 6 else None,
+        /// How often the store was attached. The schema registry skips ids after each attachment.
+        pub attachments: u32 = since 6 else 0,
     }
 }
 
@@ -81,7 +89,10 @@ encode_struct! {
         uploaded_bytes: u64,
         begun_end: Offset,
         saved_end: Offset,
+        suspicion: Option<Suspicion> = since 6 else None,
     }
+    Suspicion { number: u64, reads_records: bool }
+    PendingMarker { pair: ProducerPair, marker: Marker }
 }
 
 /// The same bytes as in the list of an object.
@@ -103,6 +114,11 @@ impl CatalogName {
         let (number, random) = text.split_once('-')?;
         let name = Self { number: number.parse().ok()?, random: random.parse().ok()? };
         (name.to_string() == text).then_some(name)
+    }
+
+    /// The number of take-overs before this catalog. Those of 0.3.0 do not count.
+    pub const fn era(self) -> u64 {
+        self.number / ERA_LENGTH
     }
 
     /// The name below the prefix of the store.
@@ -164,6 +180,8 @@ pub enum Ownership {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tiering {
     heads: SharedMap<TopicPartition, Head>,
+    /// Those of the last object of each head, if it has any.
+    pending_markers: SharedMap<TopicPartition, Arc<[PendingMarker]>>,
     claim: Arc<StoreClaim>,
     problems: Arc<BTreeMap<BrokerId, StoreProblem>>,
 }
@@ -175,6 +193,15 @@ impl Tiering {
 
     pub fn heads(&self) -> impl Iterator<Item = (TopicPartition, Head)> {
         self.heads.iter().map(|(at, head)| (*at, *head))
+    }
+
+    pub fn pending_markers(&self, at: TopicPartition) -> &[PendingMarker] {
+        self.pending_markers.get(&at).map_or(&[], |markers| markers)
+    }
+
+    /// In the form of a record.
+    pub(crate) fn all_pending_markers(&self) -> Vec<(TopicPartition, Vec<PendingMarker>)> {
+        self.pending_markers.iter().map(|(at, markers)| (*at, markers.to_vec())).collect()
     }
 
     /// The heads that differ from those of `old`; `None` for a head that was removed.
@@ -233,13 +260,23 @@ impl Tiering {
         };
         // The former owner goes on until it finds the first catalog of this cluster. But if the attachment has found a catalog,
         // a store without catalogs is the wrong store.
-        let is_older = newest.map_or(lowest <= CATALOGS_SKIPPED, |newest| newest.number < lowest);
+        let is_older = newest.map_or(lowest <= ERA_LENGTH, |newest| newest.number < lowest);
         (is_older || ownership == Ownership::Owner).then_some(next.max(lowest))
     }
 
     pub(super) fn set_head(&mut self, at: TopicPartition, head: Option<Head>) {
+        let last = |head: Option<Head>| head.and_then(|head| head.last);
+        if last(self.head(at)) != last(head) {
+            self.set_pending_markers(at, &[]);
+        }
         self.heads.update(at, |_| head);
         self.change_claim();
+    }
+
+    pub(super) fn set_pending_markers(&mut self, at: TopicPartition, markers: &[PendingMarker]) {
+        if self.pending_markers(at) != markers {
+            self.pending_markers.update(at, |_| (!markers.is_empty()).then(|| markers.into()));
+        }
     }
 
     pub(super) fn set_claim(&mut self, claim: StoreClaim) {
@@ -260,6 +297,7 @@ impl Tiering {
     ) {
         for at in partitions {
             self.heads.update(at, |_| None);
+            self.set_pending_markers(at, &[]);
         }
         self.change_claim().awaiting.retain(|other| *other != topic);
     }

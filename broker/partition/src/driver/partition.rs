@@ -18,6 +18,7 @@ use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{
     LeaderEpoch, Offset, ProducerId, Sequence, TimestampMs, TopicName, TopicPartition,
 };
+use thalweg_storage::object::PendingMarker;
 use thalweg_storage::{
     DeletedSegments, Head, Log, LogDir, LogError, LogReader, ResumedSequences, SegmentAppend,
     Urgency,
@@ -89,6 +90,8 @@ pub struct Partition {
     /// The cleaned end of the damaged log that a new copy replaces, until that copy is compacted; otherwise 0.
     pub(crate) replaced_cleaned_end: AtomicI64,
     head: Mutex<Option<Head>>,
+    /// Those of the last object of the head.
+    pending_markers: Mutex<Vec<PendingMarker>>,
     /// The log start of the head, or -1. Each fetch reads it.
     head_start: AtomicI64,
     /// Written by effects of `replica`, read without a lock.
@@ -153,6 +156,7 @@ impl Partition {
             repair_state: Mutex::default(),
             replaced_cleaned_end: AtomicI64::new(0),
             head: Mutex::default(),
+            pending_markers: Mutex::default(),
             head_start: AtomicI64::new(Offset::NONE.get()),
             high_watermark: AtomicI64::new(high_watermark.get()),
             leading: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),

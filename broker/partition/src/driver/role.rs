@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard, PoisonError};
 
 use thalweg_base::Monotonic;
+use thalweg_base::config::MirrorState;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::{Head, Log};
@@ -42,6 +43,10 @@ impl Partition {
             && !self.follows_in(leadership.epoch)
         {
             self.align_with(&head, leadership.unclean_epoch, self.open(&mut log)?)?;
+            // A mirror gets the markers from its source.
+            if leadership.mirror != MirrorState::Mirror {
+                self.end_stored_transactions(&head, leadership.epoch, self.open(&mut log)?)?;
+            }
         }
         self.lacks_tail.store(false, Ordering::Release);
         let state = self.log_state();

@@ -68,6 +68,7 @@ impl Log {
             leader_epoch: LeaderEpoch::new(self.epoch),
             unclean_epoch: LeaderEpoch::UNCHECKED,
             is_mirror: false,
+            attachments: 0,
             batch_bytes_max: 8 << 20,
             bytes_max: 256 << 20,
         }

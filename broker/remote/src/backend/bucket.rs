@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hyper::header::HeaderValue;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
@@ -12,6 +13,7 @@ use url::Url;
 use super::connector::{Connector, Guard, Origin};
 use super::credentials::{Credentials, SERVICE_ACCOUNT_KEY};
 use super::options::{Cloud, OpenError, StoreOptions, is_name};
+use super::proxy::Proxy;
 
 const AZURE_LOGIN: &str = "https://login.microsoftonline.com";
 
@@ -70,11 +72,30 @@ impl Setup<'_> {
         if !is_name(region) {
             return Err(OpenError::new("region", "expected a name such as eu-west-1"));
         }
-        let endpoint = self.endpoint_or(&format!("https://s3.{region}.amazonaws.com"));
+        let mut endpoint = self.endpoint_or(&format!("https://s3.{region}.amazonaws.com"));
+        if self.options.bucket_in_host {
+            if self.endpoint.as_ref().is_some_and(|url| url.domain().is_none()) {
+                return Err(OpenError::new(
+                    "bucket_in_host",
+                    "needs an endpoint with a name, not with an address",
+                ));
+            }
+            endpoint = endpoint.replacen("://", &format!("://{}.", self.name), 1);
+        }
+        let encryption = [
+            ("aws_server_side_encryption", &self.options.encryption),
+            ("aws_sse_kms_key_id", &self.options.kms_key),
+        ];
+        for (name, value) in encryption {
+            if let Some(value) = value {
+                builder =
+                    builder.with_config(name.parse().expect("the library has this key"), value);
+            }
+        }
         let builder = builder
             .with_http_connector(self.connector(&endpoint, None)?)
             .with_config(AmazonS3ConfigKey::S3Endpoint, endpoint)
-            .with_virtual_hosted_style_request(false)
+            .with_virtual_hosted_style_request(self.options.bucket_in_host)
             // A bucket with Object Lock demands a checksum. The signature needs this hash anyway.
             .with_checksum_algorithm(Checksum::SHA256)
             .with_region(region)
@@ -159,7 +180,21 @@ impl Setup<'_> {
         } else {
             Guard::Only(login.into_iter().chain([endpoint]).filter_map(Origin::parse).collect())
         };
-        Ok(Connector::new(guard, trust.map(|trust| client_config(&trust, None))))
+        let tls = trust.map(|trust| client_config(&trust, None));
+        Ok(Connector::new(guard, tls, self.proxy(endpoint)?))
+    }
+
+    fn proxy(&self, endpoint: &str) -> Result<Option<Proxy>, OpenError> {
+        let url = self.options.checked_proxy()?;
+        let Some(address) = url.and_then(|url| Origin::parse(url.as_str())) else {
+            return Ok(None);
+        };
+        let login = self.credentials.get(&["PROXY_AUTHORIZATION"]);
+        let mut authorization = login.and_then(|value| HeaderValue::from_str(value).ok());
+        if let Some(value) = &mut authorization {
+            value.set_sensitive(true);
+        }
+        Ok(Some(Proxy { address, store: Origin::parse(endpoint), authorization }))
     }
 }
 

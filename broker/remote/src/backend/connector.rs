@@ -1,16 +1,16 @@
 //! The HTTP client of `object_store`: a pool of connections, and a guard that allows only known hosts. Follows no redirect.
 
 use std::error::Error;
-use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use std::{fmt, io};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{HOST, HeaderValue, USER_AGENT};
+use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{Response, Uri};
 use hyper_util::rt::TokioIo;
 use object_store::ClientOptions;
@@ -25,6 +25,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::failure::Failure;
+use super::proxy::Proxy;
 use crate::store::Cause;
 
 /// Further idle connections are closed.
@@ -42,7 +43,7 @@ const ANNOUNCED_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Origin {
-    is_https: bool,
+    pub(super) is_https: bool,
     host: String,
     port: u16,
 }
@@ -58,8 +59,23 @@ impl Origin {
         Some(Self { is_https, host: uri.host()?.to_ascii_lowercase(), port })
     }
 
-    fn failure(&self, cause: Cause, problem: impl std::fmt::Display) -> Failure {
-        Failure::new(cause, format!("{}:{}: {problem}", self.host, self.port))
+    pub(super) fn failure(&self, cause: Cause, problem: impl fmt::Display) -> Failure {
+        Failure::new(cause, format!("{self}: {problem}"))
+    }
+
+    async fn connect(&self) -> Result<TcpStream, Failure> {
+        let addresses = lookup_host((self.host.trim_matches(['[', ']']), self.port)).await;
+        let addresses = addresses.map_err(|it| self.failure(Cause::Unreachable, it))?.collect();
+        let socket = connect_first(addresses, TcpStream::connect, |_| false).await;
+        let socket = socket.unwrap_or_else(|| Err(io::Error::other("the name has no address")));
+        let socket = socket.and_then(|socket| socket.set_nodelay(true).map(|()| socket));
+        socket.map_err(|it| self.failure(Cause::Unreachable, it))
+    }
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.host, self.port)
     }
 }
 
@@ -77,6 +93,7 @@ pub(super) struct Connector {
     guard: Arc<Guard>,
     /// `None` if there are no CAs.
     tls: Option<Arc<ClientConfig>>,
+    proxy: Option<Proxy>,
     idle: Arc<Mutex<Vec<Connection>>>,
 }
 
@@ -96,8 +113,8 @@ impl Drop for Connection {
 }
 
 impl Connector {
-    pub(super) fn new(guard: Guard, tls: Option<Arc<ClientConfig>>) -> Self {
-        Self { guard: Arc::new(guard), tls, idle: Arc::default() }
+    pub(super) fn new(guard: Guard, tls: Option<Arc<ClientConfig>>, proxy: Option<Proxy>) -> Self {
+        Self { guard: Arc::new(guard), tls, proxy, idle: Arc::default() }
     }
 
     pub(super) async fn exchange(&self, mut request: HttpRequest) -> Result<HttpResponse, Failure> {
@@ -111,7 +128,14 @@ impl Connector {
         request.headers_mut().entry(HOST).or_insert(host.ok_or_else(invalid)?);
         let agent = HeaderValue::from_static(concat!("thalweg/", env!("CARGO_PKG_VERSION")));
         request.headers_mut().insert(USER_AGENT, agent);
-        *request.uri_mut() = uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
+        if let Some(proxy) = self.proxy_for(&origin).filter(|_| !origin.is_https) {
+            // Without a tunnel, the proxy needs the whole URL.
+            request
+                .headers_mut()
+                .extend(proxy.authorization.clone().map(|it| (PROXY_AUTHORIZATION, it)));
+        } else {
+            *request.uri_mut() = uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
+        }
 
         let mut connection = self.connection_to(&origin).await?;
         let response = connection.sender.send_request(request).await;
@@ -142,15 +166,18 @@ impl Connector {
         Ok(Connection { origin: origin.clone(), sender, last_use: Instant::now(), driver })
     }
 
+    fn proxy_for(&self, origin: &Origin) -> Option<&Proxy> {
+        self.proxy.as_ref().filter(|proxy| proxy.serves(origin))
+    }
+
     async fn open(&self, origin: &Origin) -> Result<Stream, Failure> {
-        let addresses = lookup_host((origin.host.trim_matches(['[', ']']), origin.port)).await;
-        let addresses = addresses.map_err(|it| origin.failure(Cause::Unreachable, it))?.collect();
-        let socket = connect_first(addresses, TcpStream::connect, |_| false).await;
-        let socket = socket.unwrap_or_else(|| Err(io::Error::other("the name has no address")));
-        let socket = socket.and_then(|socket| socket.set_nodelay(true).map(|()| socket));
-        let socket = socket.map_err(|it| origin.failure(Cause::Unreachable, it))?;
+        let proxy = self.proxy_for(origin);
+        let mut socket = proxy.map_or(origin, |proxy| &proxy.address).connect().await?;
         if !origin.is_https {
             return Ok(Stream::plain(socket));
+        }
+        if let Some(proxy) = proxy {
+            proxy.open_tunnel(&mut socket, origin).await?;
         }
         let tls =
             self.tls.clone().ok_or_else(|| origin.failure(Cause::Untrusted, "no CA is known"))?;

@@ -35,9 +35,8 @@ impl Failure {
             (400..500, _) if code.starts_with("KMS.") => Cause::KeyUnusable,
             (507, _) | (_, "QuotaExceeded" | "XMinioAdminBucketQuotaExceeded") => Cause::Full,
             (_, "InvalidObjectState" | "BlobArchived" | "BlobBeingRehydrated") => Cause::Archived,
-            (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken" | "BlobImmutableDueToPolicy") => {
-                Cause::Denied
-            }
+            (401 | 403 | 407, _)
+            | (_, "ExpiredToken" | "InvalidToken" | "BlobImmutableDueToPolicy") => Cause::Denied,
             (404, _) => Cause::Missing,
             (409 | 412, _) => Cause::Conflict,
             (416, _) => Cause::Short,

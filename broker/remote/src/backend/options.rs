@@ -19,6 +19,14 @@ pub struct StoreOptions {
     pub cloud_identity: bool,
     /// Whether an endpoint on another machine may use `http://`.
     pub allow_cleartext: bool,
+    /// Whether the name of an S3 bucket is a part of the host name, and not of the path.
+    pub bucket_in_host: bool,
+    /// The encryption that each write to S3 asks for, such as `aws:kms`.
+    pub encryption: Option<String>,
+    /// The key for `aws:kms`.
+    pub kms_key: Option<String>,
+    /// An HTTP proxy.
+    pub proxy: Option<String>,
 }
 
 /// The caller names the option in its own spelling.
@@ -81,6 +89,38 @@ impl StoreOptions {
         let prefix =
             prefix.map_err(|_| wrong("the prefix has an empty part or a control character"))?;
         Ok(Location::Bucket { cloud, name: name.to_owned(), prefix })
+    }
+
+    pub(super) fn checked_proxy(&self) -> Result<Option<Url>, OpenError> {
+        let forms = "expected http://HOST:PORT";
+        let url =
+            self.proxy.as_ref().map(|proxy| parse_plain("proxy", proxy, forms)).transpose()?;
+        if url.as_ref().is_some_and(|url| url.scheme() != "http") {
+            return Err(OpenError::new("proxy", forms));
+        }
+        Ok(url)
+    }
+
+    /// Refuses the options that only S3 has for other stores, which would ignore them.
+    pub(super) fn check_options_of_s3(&self) -> Result<(), OpenError> {
+        let given = [
+            ("bucket_in_host", self.bucket_in_host),
+            ("encryption", self.encryption.is_some()),
+            ("kms_key", self.kms_key.is_some()),
+        ];
+        let is_s3 = matches!(self.location()?, Location::Bucket { cloud: Cloud::Amazon, .. });
+        if let Some((option, _)) = given.into_iter().find(|(_, is_given)| *is_given && !is_s3) {
+            return Err(OpenError::new(option, "applies only to a URL that begins with s3://"));
+        }
+        match (self.encryption.as_deref(), &self.kms_key) {
+            (Some("aws:kms" | "aws:kms:dsse"), _) | (None | Some("AES256"), None) => Ok(()),
+            (None | Some("AES256"), Some(_)) => {
+                Err(OpenError::new("kms_key", "needs the encryption aws:kms"))
+            }
+            (Some(_), _) => {
+                Err(OpenError::new("encryption", "expected AES256, aws:kms or aws:kms:dsse"))
+            }
+        }
     }
 
     pub(super) fn checked_endpoint(&self) -> Result<Option<Url>, OpenError> {

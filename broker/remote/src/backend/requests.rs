@@ -98,6 +98,7 @@ impl Store for Backend {
 
 impl Target {
     fn open(options: &StoreOptions) -> Result<Self, OpenError> {
+        options.check_options_of_s3()?;
         Ok(match options.location()? {
             Location::Folder(root) => Self::Folder(Arc::new(Folder::new(root))),
             Location::Bucket { cloud, name, prefix } => {

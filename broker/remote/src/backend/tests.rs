@@ -6,11 +6,14 @@ use hyper::StatusCode;
 use object_store::client::HttpRequestBody;
 use thalweg_harness::s3::S3Mock;
 use thalweg_tls::connect_first;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 
 use super::connector::{Connector, Guard, Origin};
 use super::credentials::Credentials;
 use super::failure::Failure;
 use super::options::StoreOptions;
+use super::proxy::Proxy;
 use crate::store::Cause;
 
 #[test]
@@ -67,7 +70,7 @@ fn wrong_addresses_are_refused_without_a_secret() {
 async fn connector_contacts_only_the_store() {
     let (store, other) = (S3Mock::start().unwrap(), S3Mock::start().unwrap());
     let connector =
-        Connector::new(Guard::Only(vec![Origin::parse(&store.endpoint()).unwrap()]), None);
+        Connector::new(Guard::Only(vec![Origin::parse(&store.endpoint()).unwrap()]), None, None);
     let request = |mock: &S3Mock| {
         hyper::Request::get(format!("{}/_requests", mock.endpoint()))
             .body(HttpRequestBody::empty())
@@ -109,5 +112,35 @@ fn archives_and_keys_are_named() {
         let body = format!("<Error><Code>{code}</Code></Error>");
         let failure = Failure::of_response(StatusCode::from_u16(status).unwrap(), body.as_bytes());
         assert_eq!((failure.cause, failure.detail), (cause, format!("status {status} {code}")));
+    }
+}
+
+#[tokio::test]
+async fn tunnel_begins_right_after_the_answer_of_the_proxy() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let origin = Origin::parse("https://store.invalid").unwrap();
+    let proxy = Proxy {
+        address: Origin::parse(&format!("http://{address}")).unwrap(),
+        store: None,
+        authorization: Some("Basic abc".parse().unwrap()),
+    };
+    assert!(!proxy.serves(&Origin::parse("http://metadata.invalid").unwrap()));
+    for (status, is_open) in [(200, true), (407, false)] {
+        let mut socket = TcpStream::connect(address).await.unwrap();
+        let (mut server, _) = listener.accept().await.unwrap();
+        server
+            .write_all(format!("HTTP/1.1 {status} A\r\nVia: b\r\n\r\nx").as_bytes())
+            .await
+            .unwrap();
+        assert_eq!(proxy.open_tunnel(&mut socket, &origin).await.is_ok(), is_open);
+        assert_eq!(socket.read_u8().await.unwrap(), b'x');
+        drop(socket);
+        let mut request = String::new();
+        server.read_to_string(&mut request).await.unwrap();
+        assert!(
+            request.starts_with("CONNECT store.invalid:443 ")
+                && request.contains(": Basic abc\r\n")
+        );
     }
 }

@@ -12,12 +12,15 @@ use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::checkpoint::Damage;
 use thalweg_storage::object::{
-    Block, BlockEntry, CATALOG_FOLDER, FOOTER_BYTES, ObjectName, ObjectRef, Trailer,
-    partition_folder,
+    Block, BlockEntry, CATALOG_FOLDER, ObjectName, ObjectRef, Trailer, partition_folder,
 };
 
 use super::error::RemoteError;
+use super::names;
 use crate::store::{Cause, Part, Store, StoreError};
+
+/// The most results of searches by name that are kept.
+const PREDECESSORS_MAX: usize = 16_384;
 
 /// A trailer that is loaded or being loaded.
 type TrailerLoad = Shared<BoxFuture<'static, Result<Arc<Trailer>, RemoteError>>>;
@@ -25,6 +28,8 @@ type TrailerLoad = Shared<BoxFuture<'static, Result<Arc<Trailer>, RemoteError>>>
 pub(super) struct Loader {
     pub(super) store: Arc<dyn Store>,
     trailers: Mutex<Trailers>,
+    /// By successor. A listing of a long history takes many requests.
+    predecessors: Mutex<BTreeMap<(TopicPartition, ObjectName), Option<ObjectRef>>>,
 }
 
 /// Drops the trailers that were not used for the longest time.
@@ -60,7 +65,8 @@ impl Trailers {
 
 impl Loader {
     pub(super) fn new(store: Arc<dyn Store>, bytes_max: usize) -> Self {
-        Self { store, trailers: Mutex::new(Trailers { bytes_max, ..Trailers::default() }) }
+        let trailers = Mutex::new(Trailers { bytes_max, ..Trailers::default() });
+        Self { store, trailers, predecessors: Mutex::default() }
     }
 
     /// Readers of the same trailer share its load.
@@ -86,7 +92,20 @@ impl Loader {
         if loaded.is_err() {
             self.trailers.locked().remove(&key);
         }
+        if object.is_hole() {
+            // Somebody may put the missing objects back.
+            self.forget_names(partition);
+        }
         loaded
+    }
+
+    /// Call this when an object was stored again, which may have changed its trailer.
+    pub(super) fn forget_trailer(&self, partition: TopicPartition, name: ObjectName) {
+        self.trailers.locked().remove(&(partition, name));
+    }
+
+    pub(super) fn forget_names(&self, partition: TopicPartition) {
+        self.predecessors.locked().retain(|(other, _), _| *other != partition);
     }
 
     /// Whether the trailer is loaded or being loaded.
@@ -100,30 +119,39 @@ impl Loader {
         entry: &BlockEntry,
     ) -> Result<Block, RemoteError> {
         let key = trailer.object.name.key(trailer.partition);
+        if entry.is_lost() {
+            let problem =
+                "it was stored again when the disks no longer had these records".to_owned();
+            return Err(RemoteError::Damaged { key, offsets: entry.offsets.clone(), problem });
+        }
         // The block must hold no more memory than its size. This copies the bytes only if they share their memory.
         let check =
             |bytes: Bytes| Block::new(trailer, entry, Vec::from(bytes).into_boxed_slice().into());
-        load(&*self.store, key, entry.range.clone(), entry.offsets.clone(), check).await
+        let block =
+            load(&*self.store, key, entry.range.clone(), entry.offsets.clone(), check).await;
+        if matches!(block, Err(RemoteError::Damaged { .. })) {
+            self.forget_trailer(trailer.partition, trailer.object.name);
+        }
+        block
     }
 
-    /// Finds the object before `object` by its name, for the case that the list of `object` is damaged. Of several candidates,
-    /// that of the latest leader was committed: no leader builds an object that ends at or below the remote end.
+    /// The last intact object before `successor`, by the names in the store.
     pub(super) async fn predecessor(
         &self,
         partition: TopicPartition,
-        object: &ObjectRef,
-    ) -> Result<Option<Trailer>, StoreError> {
-        let listing = self.store.list(&partition_folder(partition)).await?;
-        let names = listing.objects.iter().filter_map(|it| ObjectName::parse(&it.name));
-        let candidates =
-            names.filter(|it| it.end == object.name.first && it.epoch <= object.name.epoch);
-        let Some(name) = candidates.max_by_key(|it| it.epoch) else { return Ok(None) };
-        let key = name.key(partition);
-        let footer = self.store.get(&key, Part::Suffix(FOOTER_BYTES as u64)).await?;
-        let Ok(length) = Trailer::length(&footer.bytes) else { return Ok(None) };
-        let length = u64::from(length).min(footer.object_bytes);
-        let trailer = Trailer::decode(&self.store.get(&key, Part::Suffix(length)).await?.bytes);
-        Ok(trailer.ok().filter(|it| (it.partition, it.object.name) == (partition, name)))
+        successor: ObjectName,
+    ) -> Result<Option<ObjectRef>, StoreError> {
+        if let Some(known) = self.predecessors.locked().get(&(partition, successor)) {
+            return Ok(*known);
+        }
+        let found = names::predecessor(&*self.store, partition, successor).await?;
+        let found = found.map(|trailer| trailer.object);
+        let mut known = self.predecessors.locked();
+        if known.len() >= PREDECESSORS_MAX {
+            known.clear();
+        }
+        known.insert((partition, successor), found);
+        Ok(found)
     }
 }
 
@@ -139,16 +167,28 @@ pub(super) async fn load_trailer(
     partition: TopicPartition,
     object: &ObjectRef,
 ) -> Result<Trailer, RemoteError> {
+    let offsets = object.name.first..object.name.end;
+    if object.is_hole() {
+        let problem = "the folder has no intact object for these offsets".to_owned();
+        return Err(RemoteError::Damaged { key: partition_folder(partition), offsets, problem });
+    }
     let check = |bytes: Bytes| {
         let trailer = Trailer::decode(&bytes)?;
-        if (trailer.partition, trailer.object) != (partition, *object) {
+        let found = trailer.object;
+        if (trailer.partition, found.name, found.bytes) != (partition, object.name, object.bytes) {
             let other = trailer.object.name.key(trailer.partition);
             return Err(Damage::Content(format!("it has the content of /{other}")));
         }
         Ok(trailer)
     };
     let range = object.bytes - u64::from(object.trailer_bytes)..object.bytes;
-    load(store, object.name.key(partition), range, object.name.first..object.name.end, check).await
+    match load(store, object.name.key(partition), range, offsets, check).await {
+        // An object that was stored again may have another size.
+        Err(damaged @ RemoteError::Damaged { .. }) => {
+            names::trailer_by_name(store, partition, object.name).await?.ok_or(damaged)
+        }
+        loaded => loaded,
+    }
 }
 
 /// Loads a range of an object, and once more if `check` refuses the bytes. Damage costs the `offsets`.

@@ -5,12 +5,14 @@
 
 mod error;
 mod loader;
+mod names;
 mod queries;
 mod search;
 mod times;
 mod walk;
 
 pub use error::RemoteError;
+pub use names::object_names;
 pub(crate) use queries::check_range;
 pub use queries::{Depth, Objects, Oldest};
 pub use search::RemoteSearch;

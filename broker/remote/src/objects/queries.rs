@@ -11,6 +11,7 @@ use thalweg_storage::{LogSlice, Read, ReadError, TimedOffset};
 
 use super::error::RemoteError;
 use super::loader::{Loader, load, load_trailer};
+use super::names::predecessor;
 use super::times;
 use super::walk::{Chain, Walk};
 use crate::store::{Cause, Condition, Part, Store, StoreError};
@@ -59,7 +60,15 @@ impl Objects {
     pub async fn upload(&self, built: &BuiltObject) -> Result<(), RemoteError> {
         let key = built.object.name.key(built.partition);
         self.store().put(&key, built.bytes.clone(), Condition::Always).await?;
-        self.verify(built.partition, &built.object, Depth::Trailer).await
+        load_trailer(&**self.store(), built.partition, &built.object).await.map(drop)
+    }
+
+    /// Stores an object in the place of missing or damaged objects.
+    pub async fn replace(&self, built: &BuiltObject) -> Result<(), RemoteError> {
+        let stored = self.upload(built).await;
+        self.loader.forget_trailer(built.partition, built.object.name);
+        self.loader.forget_names(built.partition);
+        stored
     }
 
     /// The list that the next object gets.
@@ -68,12 +77,29 @@ impl Objects {
             return Ok(ObjectList::default().with(chain.last));
         }
         match self.loader.trailer(chain.partition, chain.last).await {
-            // One damaged object must not stop all later uploads.
-            Err(damaged @ RemoteError::Damaged { .. }) => {
-                let before = self.loader.predecessor(chain.partition, &chain.last).await?;
-                Ok(before.ok_or(damaged)?.list().with(chain.last))
+            // Damaged objects must not stop all later uploads. A list may begin at any object.
+            Err(RemoteError::Damaged { .. }) => {
+                let before = predecessor(&**self.store(), chain.partition, chain.last.name).await?;
+                let before = before.filter(|it| it.object.name.end == chain.last.name.first);
+                Ok(before.map(|trailer| trailer.list()).unwrap_or_default().with(chain.last))
             }
             loaded => Ok(loaded?.list()),
+        }
+    }
+
+    /// The list for an object that begins at `first`, within the chain.
+    pub async fn list_before(
+        &self,
+        chain: &Chain,
+        first: Offset,
+    ) -> Result<ObjectList, RemoteError> {
+        if first <= chain.log_start {
+            return Ok(ObjectList::default());
+        }
+        let before = Walk::new(&self.loader, chain, first.plus(-1)).next().await?;
+        match before.filter(|object| !object.is_hole() && object.name.end == first) {
+            Some(last) => self.list_after(&Chain { last, ..*chain }).await,
+            None => Ok(ObjectList::default()),
         }
     }
 
@@ -94,12 +120,18 @@ impl Objects {
 
     /// All objects from the log start on. Fails if a list is damaged, so that the sweep never relies on a guess.
     pub async fn all(&self, chain: &Chain) -> Result<Vec<ObjectRef>, RemoteError> {
-        let mut walk = Walk::new(&self.loader, chain, chain.log_start).strict();
-        let mut objects = Vec::new();
-        while let Some(object) = walk.next().await? {
-            objects.push(object);
-        }
-        Ok(objects)
+        self.below(chain, chain.last.name.end).await
+    }
+
+    /// Like [`all`](Self::all), for the objects that end at or below `end`.
+    pub async fn below(&self, chain: &Chain, end: Offset) -> Result<Vec<ObjectRef>, RemoteError> {
+        Walk::new(&self.loader, chain, chain.log_start).strict().collect_below(end).await
+    }
+
+    /// Like [`all`](Self::all), but names replace damaged lists. The result may have holes.
+    pub async fn all_with_holes(&self, chain: &Chain) -> Result<Vec<ObjectRef>, RemoteError> {
+        self.loader.forget_names(chain.partition);
+        Walk::new(&self.loader, chain, chain.log_start).collect_below(chain.last.name.end).await
     }
 
     /// The trailer of the object with `offset`, which must lie between the log start and the remote end.
@@ -145,21 +177,20 @@ impl Objects {
         self.loader.block(trailer, entry).await
     }
 
-    /// Reads the object from the store, never from a cache, and reports its first damage.
+    /// Reads the object from the store, never from a cache, and reports its first damage from the offset `from` on.
     pub async fn verify(
         &self,
         partition: TopicPartition,
+        from: Offset,
         object: &ObjectRef,
         depth: Depth,
     ) -> Result<(), RemoteError> {
         let trailer = load_trailer(&**self.store(), partition, object).await?;
-        if depth == Depth::Trailer {
-            return Ok(());
-        }
-        for entry in &trailer.blocks {
+        let blocks = trailer.blocks_from(from).iter();
+        for entry in blocks.filter(|entry| depth == Depth::Records || entry.is_lost()) {
             self.block(&trailer, entry).await?;
         }
-        let Some(keys) = trailer.keys else { return Ok(()) };
+        let Some(keys) = trailer.keys.filter(|_| depth == Depth::Records) else { return Ok(()) };
         // A damaged index costs no offset, because searches then scan the object.
         let (name, check) = (object.name, |run: Bytes| keys.verify(&run));
         load(&**self.store(), name.key(partition), keys.range(), name.end..name.end, check).await

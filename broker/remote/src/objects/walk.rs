@@ -1,4 +1,7 @@
 //! Walks through the objects of a partition in the order of their offsets. Loads only the lists that it needs.
+//!
+//! Where a list is missing or begins too late, the walk continues with the list of an earlier object, which it may have to
+//! find by its name. The offsets between the two become a [hole](ObjectRef::hole).
 
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use thalweg_storage::Head;
@@ -24,17 +27,12 @@ impl Chain {
     pub(crate) fn contains(&self, offset: Offset) -> bool {
         (self.log_start..self.last.name.end).contains(&offset)
     }
+}
 
-    /// An entry for all objects. Only its offsets and its last object are known.
-    pub(super) const fn root(&self) -> ListEntry {
-        let largest_timestamp = TimestampMs::new(i64::MAX);
-        ListEntry {
-            level: u8::MAX,
-            first: self.log_start,
-            largest_timestamp,
-            ..ListEntry::single(self.last)
-        }
-    }
+/// An entry for all objects from `first` to `last`. Only its offsets and its last object are known.
+const fn unlisted(first: Offset, last: ObjectRef) -> ListEntry {
+    let largest_timestamp = TimestampMs::new(i64::MAX);
+    ListEntry { level: u8::MAX, first, largest_timestamp, ..ListEntry::single(last) }
 }
 
 pub(super) struct Walk<'a> {
@@ -53,7 +51,8 @@ impl<'a> Walk<'a> {
     /// Begins with the object that contains `from`, or at the log start.
     pub(super) fn new(loader: &'a Loader, chain: &Chain, from: Offset) -> Self {
         let (from, time) = (from.max(chain.log_start), TimestampMs::new(i64::MIN));
-        let ahead = chain.contains(from).then(|| chain.root()).into_iter().collect();
+        let ahead = chain.contains(from).then(|| unlisted(chain.log_start, chain.last));
+        let ahead = ahead.into_iter().collect();
         Self { loader, partition: chain.partition, from, time, is_strict: false, ahead }
     }
 
@@ -79,30 +78,62 @@ impl<'a> Walk<'a> {
         Ok(None)
     }
 
+    /// The remaining objects that end at or below `end`.
+    pub(super) async fn collect_below(
+        mut self,
+        end: Offset,
+    ) -> Result<Vec<ObjectRef>, RemoteError> {
+        let mut objects = Vec::new();
+        while let Some(object) = self.next().await?.filter(|object| object.name.end <= end) {
+            objects.push(object);
+        }
+        Ok(objects)
+    }
+
     /// The entries of lower levels that a collapsed entry stands for, as far as the walk needs them.
     pub(super) async fn expand(&self, entry: &ListEntry) -> Result<Vec<ListEntry>, RemoteError> {
         let (from, last) = (self.from.max(entry.first), entry.last);
         if from >= last.name.first {
             return Ok(vec![ListEntry::single(last)]);
         }
-        let damaged = |problem| {
+        let damaged = |problem: &str| {
             let key = last.name.key(self.partition);
-            RemoteError::Damaged { key, offsets: from..last.name.first, problem }
+            RemoteError::Damaged {
+                key,
+                offsets: from..last.name.first,
+                problem: problem.to_owned(),
+            }
         };
         let mut parts: Vec<_> = match self.loader.trailer(self.partition, last).await {
             Ok(trailer) => trailer.entries().collect(),
-            Err(RemoteError::Damaged { problem, .. }) if !self.is_strict => {
-                let before = self.loader.predecessor(self.partition, &last).await?;
-                let list = before.ok_or_else(|| damaged(problem))?.list();
-                list.entries().iter().copied().chain([ListEntry::single(last)]).collect()
-            }
+            Err(RemoteError::Damaged { .. }) if !self.is_strict => vec![ListEntry::single(last)],
             Err(error) => return Err(error),
         };
         parts.retain(|part| part.end() > from);
-        let is_complete = parts.first().is_some_and(|first| first.first <= from);
-        if !is_complete || parts.iter().any(|part| part.level >= entry.level) {
-            return Err(damaged("its list lacks earlier objects".to_owned()));
+        if parts.iter().any(|part| part.level >= entry.level) {
+            return Err(damaged("its list does not fit the later lists"));
+        }
+        match parts.as_mut_slice() {
+            [first, ..] if first.first <= from => {}
+            [first, _, ..] => *first = unlisted(from, first.last),
+            _ if self.is_strict => return Err(damaged("its list lacks earlier objects")),
+            _ => drop(parts.splice(..0, self.find_by_names(from, &last).await?)),
         }
         Ok(parts)
+    }
+
+    /// The entries from the offset `from` up to `successor`.
+    async fn find_by_names(
+        &self,
+        from: Offset,
+        successor: &ObjectRef,
+    ) -> Result<Vec<ListEntry>, RemoteError> {
+        let found = self.loader.predecessor(self.partition, successor.name).await?;
+        let found = found.filter(|object| object.name.end > from);
+        let found_end = found.map_or(from, |object| object.name.end);
+        let hole =
+            (found_end < successor.name.first).then(|| ObjectRef::hole(found_end, successor));
+        let found = found.map(|object| unlisted(from, object));
+        Ok(found.into_iter().chain(hole.map(ListEntry::single)).collect())
     }
 }

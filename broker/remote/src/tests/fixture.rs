@@ -129,6 +129,7 @@ impl Fixture {
             epoch: LeaderEpoch::new(2),
             random: 42,
             earlier: last.map_or(&empty, |it| &it.list),
+            pending_markers: last.map_or(&[], |it| &it.pending_markers),
             log_start: Offset::ZERO,
             limits: ObjectLimits { bytes_max, block_bytes, indexes_keys: true },
         })

@@ -4,6 +4,7 @@ use std::fs;
 
 use bytes::Bytes;
 use thalweg_harness::golden;
+use thalweg_protocol::Offset;
 use thalweg_storage::object::{FOOTER_BYTES, ObjectName, Trailer};
 
 use super::fixture::{Fixture, now};
@@ -42,7 +43,9 @@ fn objects_match_the_golden_files() {
 fn every_damaged_byte_is_noticed() {
     let fixture = sample();
     let built = &fixture.built[1];
-    let verify = || now(fixture.objects.verify(built.partition, &built.object, Depth::Records));
+    let verify = || {
+        now(fixture.objects.verify(built.partition, Offset::ZERO, &built.object, Depth::Records))
+    };
     assert_eq!(verify(), Ok(()));
     for position in 0..built.bytes.len() {
         fixture.flip(1, position);

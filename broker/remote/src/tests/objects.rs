@@ -1,11 +1,16 @@
 //! Objects give the same answers as the log from which they were built.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::object::{BlockRead, ObjectRequest};
 use thalweg_storage::{FileKind, FileName};
 
 use super::fixture::{Fixture, NOW, next_good, now, read_from};
+use crate::Objects;
 
 fn with_transactions() -> Fixture {
     let mut fixture = Fixture::new();
@@ -101,6 +106,67 @@ fn missing_object_costs_only_its_own_offsets() {
     assert_eq!(next_good(&read(8).unwrap_err()), Some(10));
     assert_eq!(now(fixture.objects.list_after(&fixture.chain(0))).unwrap(), fixture.built[4].list);
     assert!(now(fixture.objects.all(&fixture.chain(0))).is_err());
+}
+
+#[test]
+fn any_missing_objects_leave_the_others_readable() {
+    let fixture = with_objects(600);
+    let chain = fixture.chain(0);
+    for seed in 0..20 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        // The last objects, and those that end a collapsed list, have the lists that readers need.
+        let mut missing = BTreeSet::from_iter((0..rng.usize(..10)).map(|_| rng.usize(..600)));
+        for end in [256, 512, 600] {
+            missing.extend(end - rng.usize(..4)..end);
+        }
+        for (index, built) in fixture.built.iter().enumerate() {
+            let bytes = Some(built.bytes.clone()).filter(|_| !missing.contains(&index));
+            fixture.store.set_object(&fixture.key(index), bytes);
+        }
+        let objects = Objects::new(Arc::new(fixture.store.clone()), 1 << 20);
+        for (index, built) in fixture.built.iter().enumerate() {
+            let name = built.object.name;
+            match now(objects.read(&chain, &read_from(name.first.get()))) {
+                Ok(read) => assert_eq!(read.next(), name.end, "seed {seed}"),
+                Err(error) => {
+                    assert!(missing.contains(&index), "seed {seed}: {error}");
+                    let next = (index..).find(|it| !missing.contains(it)).unwrap();
+                    assert!(next_good(&error).unwrap() <= i64::try_from(2 * next).unwrap());
+                }
+            }
+        }
+        now(objects.list_after(&chain)).expect("uploads cannot continue");
+    }
+}
+
+#[test]
+fn object_names_the_markers_that_lie_beyond_it() {
+    let mut fixture = Fixture::new();
+    fixture.append_transactions(4);
+    fixture.upload(1, 1).unwrap();
+    let pending = |index: usize| {
+        let markers = fixture.built[index].pending_markers.iter();
+        markers.map(|it| (it.pair.id.get(), it.marker)).collect::<Vec<_>>()
+    };
+    assert_eq!(pending(1), [(4, Marker::Abort)]);
+    assert_eq!(pending(5), [(4, Marker::Abort), (5, Marker::Commit)]);
+    assert_eq!(pending(6), [(5, Marker::Commit)]);
+    assert_eq!(pending(7), []);
+}
+
+#[test]
+fn rebuilt_object_has_the_records_that_the_disk_still_has() {
+    let mut fixture = Fixture::new();
+    (0..3).for_each(|_| fixture.append(4_000, None));
+    let reader = fixture.log.reader();
+    let original = fixture.with_request(1 << 20, 200, |it| reader.build_object(&it));
+    fixture.log.delete_below(Offset::new(2)).unwrap();
+    let rebuilt = fixture.with_request(1 << 20, 200, |it| reader.rebuild_object(&it));
+    fixture.keep(original.unwrap().unwrap());
+    now(fixture.objects.replace(&rebuilt.unwrap().unwrap())).unwrap();
+    let read = |from| now(fixture.objects.read(&fixture.chain(0), &read_from(from)));
+    assert_eq!(next_good(&read(0).unwrap_err()), Some(2));
+    assert_eq!(read(2).unwrap().next().get(), 4);
 }
 
 #[test]

@@ -129,6 +129,31 @@ async fn mock_of_s3_passes_the_suite() {
     assert!(mock.connections() < 10, "connections are reused");
 }
 
+#[tokio::test]
+async fn strict_bucket_needs_the_proxy_its_host_name_and_encryption() {
+    let (mock, _folder, options) = mocked();
+    mock.set_fault(Fault::Strict);
+    let options = StoreOptions {
+        endpoint: Some(mock.endpoint().replace("127.0.0.1", "localhost")),
+        proxy: Some(mock.endpoint()),
+        bucket_in_host: true,
+        encryption: Some("aws:kms".to_owned()),
+        kms_key: Some("alias/logs".to_owned()),
+        ..options
+    };
+    suite(&Backend::open(&options).unwrap()).await;
+    for lacking in [
+        StoreOptions { bucket_in_host: false, ..options.clone() },
+        StoreOptions { encryption: None, kms_key: None, ..options.clone() },
+    ] {
+        let refused =
+            Backend::open(&lacking).unwrap().put("x", Bytes::new(), Condition::Always).await;
+        assert_eq!(refused.unwrap_err().cause, Cause::Denied);
+    }
+    let folder = StoreOptions { url: "file:///store".to_owned(), ..options };
+    assert_eq!(Backend::open(&folder).unwrap_err().option, "bucket_in_host");
+}
+
 #[test]
 #[ignore = "needs SeaweedFS"]
 fn seaweedfs_passes_the_suite() {

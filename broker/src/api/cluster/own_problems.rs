@@ -119,7 +119,7 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
     let upload_error = failing().find_map(|(_, backlog)| backlog.problem.as_ref());
     let is_named = image.tiering().problems().contains_key(&me);
     let mut problems = Vec::new();
-    if let Some(error) = upload_error.or(report.catalog_error.as_ref()).filter(|_| !is_named) {
+    if let Some(error) = upload_error.or(report.write_error()).filter(|_| !is_named) {
         let summary = format!("broker {me} cannot write to the store");
         let problem = OwnProblem::new(ProblemKind::UploadsFail, summary, error);
         problems.push(problem.with_partitions(failing().map(|(at, _)| *at).collect()));
@@ -128,6 +128,12 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
         let summary =
             format!("the last sweep of broker {me} has missed {missing} of the store's objects");
         problems.push(OwnProblem::new(ProblemKind::ObjectsMissing, summary, ""));
+    }
+    if let Some(reason) =
+        report.sweep.as_ref().and_then(|(_, sweep)| sweep.problem.as_ref()).filter(|_| !is_named)
+    {
+        let summary = format!("the last sweep of broker {me} is incomplete");
+        problems.push(OwnProblem::new(ProblemKind::SweepFails, summary, reason));
     }
     problems
 }

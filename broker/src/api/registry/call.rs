@@ -22,7 +22,7 @@ use crate::api::{
     Call, Checked, Context, Failure, Guard, Hint, Permit, Resource, Services, Started, Verdict,
     View, Wait, native_fields,
 };
-use crate::cluster::{Image, REGISTRY_SINCE, Topic};
+use crate::cluster::{Image, REGISTRY_SINCE};
 use crate::coordinator::{Handled, Leadership, RegistryCall, RegistryError};
 
 /// The memory of the registry, and the share of a memory limit that it may take instead.
@@ -105,8 +105,8 @@ async fn respond(
         if let Some(refusal) = absence(&image) {
             return Ok(refusal.into());
         }
-        if let Some(topic) = image.topic_named(SCHEMAS_TOPIC) {
-            return at_leader(services, context, call, &image, topic).await;
+        if image.topic_named(SCHEMAS_TOPIC).is_some() {
+            return at_leader(services, context, call, &image).await;
         }
         // Only a change that would succeed creates the topic.
         let empty = ready(Ok((Arc::default(), facts_of_empty(services, &image))));
@@ -140,13 +140,13 @@ fn absence(image: &Image) -> Option<Error> {
     Some(Code::NotPermitted.because(message))
 }
 
-async fn at_leader(
+/// Fails unless this broker leads `_schemas`.
+pub(crate) async fn leadership(
     services: &Services,
-    context: &Context,
-    call: &Arc<RegistryCall>,
     image: &Image,
-    topic: &Topic,
-) -> Result<Response, Failure> {
+) -> Result<(Leadership, Facts), Failure> {
+    let missing = || Failure::new(ErrorCode::LeaderNotAvailable, "_schemas does not exist");
+    let topic = image.topic_named(SCHEMAS_TOPIC).ok_or_else(missing)?;
     let entry = topic.partition(PARTITION).expect("every topic has a partition");
     let (at, epoch, table) =
         (TopicPartition::new(topic.id, PARTITION), entry.leader_epoch, &services.table);
@@ -176,11 +176,20 @@ async fn at_leader(
         batch_bytes_max: partition.settings().batch_bytes_max,
         ..facts_of_empty(services, image)
     };
-    let appended =
-        match services.registry.call(Leadership { partition, epoch }, call, facts).await? {
-            Handled::Responded(response) => return Ok(response),
-            Handled::Appended(appended) => appended,
-        };
+    Ok((Leadership { partition, epoch }, facts))
+}
+
+async fn at_leader(
+    services: &Services,
+    context: &Context,
+    call: &Arc<RegistryCall>,
+    image: &Image,
+) -> Result<Response, Failure> {
+    let (leadership, facts) = leadership(services, image).await?;
+    let appended = match services.registry.call(leadership, call, facts).await? {
+        Handled::Responded(response) => return Ok(response),
+        Handled::Appended(appended) => appended,
+    };
     let resource = Resource::Topic(appended.change.topic.as_deref().unwrap_or(SCHEMAS_TOPIC));
     let intent = Intent::new(call.call.operation(), resource, appended.change.summary.clone());
     let mut audited = AuditedChanges::begin(context, false, [intent]);
@@ -202,6 +211,7 @@ fn facts_of_empty(services: &Services, image: &Image) -> Facts {
         is_mirror: false,
         batch_bytes_max: topic::BATCH_BYTES_MAX,
         bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX),
+        attachments: image.tiering().claim().attachments,
     }
 }
 

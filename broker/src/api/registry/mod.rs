@@ -4,4 +4,5 @@ mod call;
 mod rights;
 mod topic;
 
-pub(crate) use call::CallRegistry;
+pub(crate) use call::{CallRegistry, leadership};
+pub(crate) use topic::create as create_topic;

@@ -28,7 +28,7 @@ fn new_topic() -> NewTopic {
 }
 
 /// Creates the topic with the broker's own rights, unless another call has just done so.
-pub(super) async fn create(services: &Services, timeout: Duration) -> Result<(), Failure> {
+pub(crate) async fn create(services: &Services, timeout: Duration) -> Result<(), Failure> {
     match services.metadata.create_topics(vec![new_topic()], false, timeout).await?.pop() {
         Some(Err(refusal)) if refusal.code() != ErrorCode::TopicExists => Err(refusal.into()),
         _ => Ok(()),

@@ -1,15 +1,35 @@
-//! Reads the newest catalog, and has the controller continue the tiered topics from it.
+//! Reads the catalog and the schemas, finds the records that would be hidden, and has the controller continue the tiered topics.
+
+use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_protocol::native::{AttachRemoteRequest, AttachRemoteResponse, ReplacedRecords};
-use thalweg_remote::{Part, Store, StoreError};
+use futures_util::{StreamExt, stream};
+use thalweg_protocol::native::{
+    AttachRemoteRequest, AttachRemoteResponse, HiddenRecords, ReplacedRecords,
+};
+use thalweg_remote::{Cause, Objects, Part, Store};
+use tokio::time::{Instant, timeout_at};
 
-use super::store::{described, in_time, objects, store_failed};
+use super::schemas::{Restoration, restore_schemas};
+use super::store::{catalog_name, described, in_time, objects, store_failed};
 use crate::api::audit::{AuditedChanges, Effect, Intent};
-use crate::api::{Call, Checked, Guard, Permit, Started, Verdict};
+use crate::api::native_fields::{count, millis};
+use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdict};
 use crate::cluster::request::AttachStore;
-use crate::cluster::{AttachOrder, Attachment, CatalogName};
-use crate::tiering::newest_catalog;
+use crate::cluster::{AttachOrder, Attachment, Catalog, CatalogName, KnownCatalog, Refusal};
+use crate::tiering::{Continued, HiddenRange, Hiding, abandoned_ranges, newest_catalog};
+
+/// The partitions whose objects are listed at a time.
+const PARTITIONS_AT_ONCE: usize = 16;
+
+/// The most ranges that a refusal names.
+const NAMED_MAX: usize = 10;
+
+/// The most ranges of missing objects that the response names for one partition.
+const RANGES_MAX: usize = 100;
+
+const RETENTION_WARNING: &str = "the catalog does not tell the default retention of its cluster, so topics without their own \
+    retention.ms keep all records; set it with `thalweg topic alter`";
 
 impl Call for AttachRemoteRequest {
     type Response = AttachRemoteResponse;
@@ -21,45 +41,206 @@ impl Call for AttachRemoteRequest {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
-            let Self { take_over, ignore_catalog, discard_local, validate_only } = self;
-            let store = &**objects(&services)?.store();
-            let read = async { read_newest(store).await.map_err(|error| store_failed(&error)) };
-            let newest = in_time(context.timeout, read).await?;
+            let Self { take_over, ignore_catalog, discard_local, validate_only, .. } = self;
+            let timeout = context.timeout;
+            let objects = objects(&services)?;
+            let attach = Attach {
+                services: &services,
+                objects,
+                validate_only,
+                timeout,
+                began: Instant::now(),
+            };
+            let order = in_time(timeout, read_order(&**objects.store(), &self)).await?;
+            let source = order.chosen.as_ref().or(order.newest.as_ref());
             let detail = format!(
                 "attach the store at catalog {} with take_over={take_over}, ignore_catalog={ignore_catalog}, \
                  discard_local={discard_local}",
-                newest.as_ref().map_or_else(|| "none".to_owned(), |(name, _)| name.to_string()),
+                source.map_or_else(|| "none".to_owned(), |(name, _)| name.to_string()),
             );
             let mut audited =
                 AuditedChanges::begin(&context, validate_only, [Intent::on_cluster(detail)]);
-            let order = AttachOrder { newest, take_over, ignore_catalog, discard_local };
-            let attached =
-                services.metadata.execute(AttachStore { order, validate_only }, context.timeout);
-            let attachment = audited.check(attached.await)?;
-            audited.conclude([Effect::stored_if(attachment.is_changed)]);
-            if attachment.is_changed && !validate_only {
+            let response = audited.check(attach.run(order).await)?;
+            audited.conclude([Effect::stored_if(response.is_changed)]);
+            if response.is_changed && !validate_only {
                 tracing::warn!(
                     take_over,
-                    partitions = attachment.partitions,
+                    partitions = response.partitions,
                     "attached the store on request"
                 );
             }
-            Ok(response(attachment))
+            Ok(response)
         })
     }
 }
 
-async fn read_newest(store: &dyn Store) -> Result<Option<(CatalogName, Bytes)>, StoreError> {
-    let Some(name) = newest_catalog(store).await? else { return Ok(None) };
-    Ok(Some((name, store.get(&name.key(), Part::All).await?.bytes)))
+async fn read_order(
+    store: &dyn Store,
+    request: &AttachRemoteRequest,
+) -> Result<AttachOrder, Failure> {
+    let AttachRemoteRequest { take_over, ignore_catalog, discard_local, .. } = *request;
+    let mut order =
+        AttachOrder { take_over, ignore_catalog, discard_local, ..AttachOrder::default() };
+    let chosen = request.catalog.as_deref().map(catalog_name).transpose()?;
+    let newest = newest_catalog(store).await.map_err(|error| store_failed(&error))?;
+    if let Some(name) = newest {
+        order.newest = Some(read_bytes(store, name).await?);
+    }
+    if let Some(name) = chosen.filter(|chosen| Some(*chosen) != newest) {
+        order.chosen = Some(read_bytes(store, name).await?);
+    }
+    Ok(order)
 }
 
-fn response(attachment: Attachment) -> AttachRemoteResponse {
+async fn read_bytes(store: &dyn Store, name: CatalogName) -> Result<(CatalogName, Bytes), Failure> {
+    match store.get(&name.key(), Part::All).await {
+        Ok(content) => Ok((name, content.bytes)),
+        Err(error) if error.cause == Cause::Missing => {
+            let reason =
+                format!("it has no catalog {name}; `thalweg remote catalogs` lists its catalogs");
+            Err(Refusal::Attach { reason }.into())
+        }
+        Err(error) => Err(store_failed(&error)),
+    }
+}
+
+struct Attach<'a> {
+    services: &'a Services,
+    objects: &'a Objects,
+    validate_only: bool,
+    timeout: Duration,
+    began: Instant,
+}
+
+impl Attach<'_> {
+    async fn run(&self, order: AttachOrder) -> Result<AttachRemoteResponse, Failure> {
+        let plan = self.ask_controller(order.clone(), true).await?;
+        if !plan.is_changed {
+            return Ok(response(plan, Vec::new()));
+        }
+        let decode = |source: Option<&(CatalogName, Bytes)>| {
+            source.and_then(|(name, bytes)| Catalog::decode(*name, bytes).ok())
+        };
+        let image = self.services.metadata.image();
+        let now = self.services.clock.wall();
+        let adopted =
+            decode(order.chosen.as_ref().or(order.newest.as_ref())).filter(|_| plan.is_adopted);
+        let own = || {
+            Catalog::of(
+                &image,
+                KnownCatalog { name: CatalogName { number: 0, random: 0 }, time: now },
+            )
+        };
+        let continued = Continued::all(&adopted.clone().unwrap_or_else(own), &image);
+        let mut hidden = Vec::new();
+        let mut restoration = Restoration::default();
+        if let Some(catalog) = &adopted {
+            for partition in &continued {
+                hidden.extend(partition.own_records(&image, &self.services.table, now).await);
+            }
+            if !order.discard_local {
+                check_none_is_deleted(&hidden)?;
+            }
+            let store = &**self.objects.store();
+            let restore = restore_schemas(self.services, store, self.validate_only, self.timeout);
+            restoration = in_time(self.timeout, restore).await?;
+            restoration
+                .warnings
+                .extend((!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned()));
+        }
+        let Restoration { versions, mut warnings } = restoration;
+        if let Some(newest) = decode(order.newest.as_ref()).filter(|_| order.take_over) {
+            hidden.extend(abandoned_ranges(&newest, &continued));
+        }
+        warnings.extend(self.add_stored_ranges(&continued, &mut hidden).await);
+        let hold = self.services.config.tiering.take_over_hold_ms.duration();
+        let hold_ms = if order.take_over { millis(hold) } else { 0 };
+        let attachment =
+            if self.validate_only { plan } else { self.ask_controller(order, false).await? };
+        Ok(AttachRemoteResponse {
+            restored_schemas: count(versions),
+            hold_ms,
+            warnings,
+            ..response(attachment, hidden)
+        })
+    }
+
+    async fn ask_controller(
+        &self,
+        order: AttachOrder,
+        validate_only: bool,
+    ) -> Result<Attachment, Failure> {
+        Ok(self
+            .services
+            .metadata
+            .execute(AttachStore { order, validate_only }, self.timeout)
+            .await?)
+    }
+
+    /// Uses at most half of the request's time, and returns a warning if that leaves partitions out.
+    async fn add_stored_ranges(
+        &self,
+        continued: &[Continued],
+        hidden: &mut Vec<HiddenRange>,
+    ) -> Option<String> {
+        let now = self.services.clock.wall();
+        let checks: Vec<_> =
+            continued.iter().map(|it| it.stored_records(self.objects, now)).collect();
+        let mut checks = stream::iter(checks).buffer_unordered(PARTITIONS_AT_ONCE);
+        let mut unnamed = continued.len();
+        while let Ok(Some(found)) = timeout_at(self.began + self.timeout / 2, checks.next()).await {
+            let Ok(found) = found else { continue };
+            unnamed -= usize::from(found.len() <= RANGES_MAX);
+            hidden.extend(found.into_iter().take(RANGES_MAX));
+        }
+        (unnamed > 0).then(|| {
+            format!(
+                "the expired and missing records of {unnamed} of the partitions are not all named; allow a longer --timeout, or run \
+                 `thalweg remote verify` afterwards"
+            )
+        })
+    }
+}
+
+fn check_none_is_deleted(hidden: &[HiddenRange]) -> Result<(), Refusal> {
+    let deleted: Vec<_> = hidden.iter().filter(|range| range.cause == Hiding::Deleted).collect();
+    if deleted.is_empty() {
+        return Ok(());
+    }
+    let name = |HiddenRange { topic, partition, offsets, .. }: &&HiddenRange| {
+        format!(
+            "{topic}:{} from offset {} to {}",
+            partition.partition,
+            offsets.start,
+            offsets.end.plus(-1)
+        )
+    };
+    let mut named: Vec<_> = deleted.iter().take(NAMED_MAX).map(name).collect();
+    if let more @ 1.. = deleted.len() - named.len() {
+        named.push(format!("and {more} more, which --discard-local --dry-run lists"));
+    }
+    let reason = format!(
+        "its catalog has deleted records that this cluster still has, although their retention has not passed: {}. To read \
+         them, restore the backup --without-tiering into another cluster. Accept their loss with --discard-local",
+        named.join(", ")
+    );
+    Err(Refusal::Attach { reason })
+}
+
+fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemoteResponse {
     let replaced = attachment.replaced.into_iter().map(|it| ReplacedRecords {
         topic: it.topic.to_string(),
         partition: it.partition,
         start: it.start,
         end: it.end,
+    });
+    hidden.sort_by_key(|range| (range.topic.clone(), range.partition, range.offsets.start));
+    let hidden = hidden.into_iter().map(|range| HiddenRecords {
+        topic: range.topic.to_string(),
+        partition: range.partition.partition,
+        start: range.offsets.start,
+        end: range.offsets.end,
+        cause: range.cause.code().to_owned(),
     });
     AttachRemoteResponse {
         catalog: attachment.catalog.map(described),
@@ -69,5 +250,9 @@ fn response(attachment: Attachment) -> AttachRemoteResponse {
         created_topics: attachment.created.iter().map(ToString::to_string).collect(),
         skipped_topics: attachment.skipped.iter().map(ToString::to_string).collect(),
         replaced: replaced.collect(),
+        hidden: hidden.collect(),
+        restored_schemas: 0,
+        hold_ms: 0,
+        warnings: Vec::new(),
     }
 }

@@ -43,7 +43,7 @@ impl Call for DescribeRemoteRequest {
                 .check_error
                 .clone()
                 .or(explained)
-                .or_else(|| report.catalog_error.clone()),
+                .or_else(|| report.write_error().cloned()),
             newest_catalog: report.newest_catalog.map(|name| name.to_string()),
             own_catalog: claim.written.map(described),
             awaiting_topics: native_fields::count(claim.awaiting.len()),
@@ -53,7 +53,9 @@ impl Call for DescribeRemoteRequest {
                 missing_objects: sweep.missing_objects,
                 unknown_folders: sweep.unknown_folders,
                 problem: sweep.problem.clone(),
+                spared_objects: sweep.spared_objects,
             }),
+            hold_end: report.hold_end,
         }))
     }
 }

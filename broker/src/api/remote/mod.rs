@@ -1,6 +1,8 @@
 //! Describes, verifies and attaches the store of tiered topics.
 
 mod attach;
+mod catalogs;
 mod describe;
+mod schemas;
 mod store;
 mod verify;

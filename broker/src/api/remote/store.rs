@@ -5,9 +5,13 @@ use std::time::Duration;
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::DescribedCatalog;
 use thalweg_remote::{Objects, StoreError};
+use tokio::time::Instant;
 
 use crate::api::{Failure, Services};
-use crate::cluster::{KnownCatalog, StoreProblem};
+use crate::cluster::{CatalogName, KnownCatalog, StoreProblem};
+
+/// After this time a request that reads many objects begins no further object.
+const STEP_MAX: Duration = Duration::from_secs(2);
 
 pub(super) fn objects(services: &Services) -> Result<&Objects, Failure> {
     let cache = services.cache.as_ref().ok_or_else(|| {
@@ -39,4 +43,16 @@ pub(super) async fn in_time<T>(
 
 pub(super) fn described(catalog: KnownCatalog) -> DescribedCatalog {
     DescribedCatalog { name: catalog.name.to_string(), time: catalog.time }
+}
+
+pub(super) fn step_end(timeout: Duration) -> Instant {
+    Instant::now() + STEP_MAX.min(timeout / 4)
+}
+
+/// Accepts a name with its folder, too.
+pub(super) fn catalog_name(text: &str) -> Result<CatalogName, Failure> {
+    CatalogName::parse(text.rsplit('/').next().unwrap_or(text)).ok_or_else(|| {
+        let message = "expected the name of a catalog as `thalweg remote catalogs` shows it";
+        Failure::new(ErrorCode::InvalidConfig, message)
+    })
 }

@@ -1,18 +1,17 @@
 //! Checks the objects of one partition, for a short time. The client continues with further requests.
+//!
+//! If the disk still has damaged records, the leader keeps them, and stores them again.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use thalweg_protocol::native::{DamagedObject, VerifyRemoteRequest, VerifyRemoteResponse};
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
 use thalweg_remote::{Chain, Depth, Objects, RemoteError};
 use tokio::time::Instant;
 
-use super::store::{in_time, objects, store_failed};
+use super::store::{in_time, objects, step_end, store_failed};
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
-
-/// After this time no further object is begun.
-const STEP_MAX: Duration = Duration::from_secs(2);
+use crate::cluster::request::SuspectObjects;
 
 impl Call for VerifyRemoteRequest {
     type Response = VerifyRemoteResponse;
@@ -37,14 +36,14 @@ impl Call for VerifyRemoteRequest {
             let objects = Objects::new(Arc::clone(objects(&services)?.store()), 0);
             let chain = Chain { log_start: chain.log_start.max(self.from), ..chain };
             let depth = if self.records { Depth::Records } else { Depth::Trailer };
-            let deadline = Instant::now() + STEP_MAX.min(timeout / 4);
+            let deadline = step_end(timeout);
             let oldest = match objects.oldest(&chain).await {
                 Ok(oldest) => oldest.objects,
                 // The objects that only a damaged list names cannot be reached.
                 Err(error) => return add_damage(response, error),
             };
             for object in oldest {
-                if let Err(error) = objects.verify(at, &object, depth).await {
+                if let Err(error) = objects.verify(at, chain.log_start, &object, depth).await {
                     response = add_damage(response, error)?;
                 }
                 response.objects += 1;
@@ -53,6 +52,12 @@ impl Call for VerifyRemoteRequest {
                 if Instant::now() >= deadline {
                     break;
                 }
+            }
+            let local_start = partition.reader().local_start();
+            if response.damaged.iter().any(|damage| damage.end > local_start) {
+                let request = SuspectObjects { partitions: vec![at], reads_records: self.records };
+                // The damage is reported anyway. A cluster that is not upgraded yet refuses the request.
+                drop(services.metadata.execute(request, timeout / 4).await);
             }
             Ok(response)
         }))

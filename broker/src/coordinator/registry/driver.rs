@@ -119,6 +119,41 @@ impl SchemaRegistry {
         }
     }
 
+    /// The state with all committed records. The caller has to set a deadline.
+    pub(crate) async fn state(
+        &self,
+        leadership: Leadership,
+    ) -> Result<Arc<Registry>, RegistryError> {
+        self.led(leadership).until(Some).await
+    }
+
+    /// Adds the schemas of `stored` with their ids, and waits for their commit. Returns the number of versions that were
+    /// missing. The caller has to set a deadline.
+    pub(crate) async fn restore(
+        &self,
+        leadership: Leadership,
+        stored: Arc<Registry>,
+        facts: Facts,
+        validate_only: bool,
+    ) -> Result<usize, RegistryError> {
+        let led = self.led(leadership);
+        let _turn = self.turn.lock().await;
+        let mut missing = 0;
+        loop {
+            let log_end = led.leadership.partition.reader().log_end();
+            let own = led.until(|own| (own.end() >= log_end).then_some(own)).await?;
+            let stored = Arc::clone(&stored);
+            let decide = move || {
+                let change = own.restoration(&stored, &Facts { log_end, ..facts })?;
+                Ok((own.missing_versions(&stored)?, change))
+            };
+            let (count, change) = self.reads.run(decide).await.map_err(RegistryError::Conflict)?;
+            missing = count.max(missing);
+            let Some(change) = change.filter(|_| !validate_only) else { return Ok(missing) };
+            self.append(&led.leadership, &change)?;
+        }
+    }
+
     /// Why this broker cannot read the registry that it leads. The first call after an election loads the registry.
     pub(crate) fn load_failure(&self) -> Option<String> {
         self.led.locked().upgrade()?.failure()

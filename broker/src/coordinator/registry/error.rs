@@ -24,6 +24,9 @@ pub(crate) enum RegistryError {
     Violated(#[from] Violation),
     #[error("the schema could not be processed: {0}")]
     Compiler(String),
+    /// The schemas in the store contradict those of the registry.
+    #[error("{0}")]
+    Conflict(String),
 }
 
 impl RegistryError {
@@ -32,6 +35,7 @@ impl RegistryError {
             Self::Partition(error) => error.code(),
             Self::Read(error) => error.code(),
             Self::Batch(..) | Self::Gap(_) => ErrorCode::Corrupt,
+            Self::Conflict(_) => ErrorCode::InvalidConfig,
             Self::Violated(_) | Self::Compiler(_) => ErrorCode::Internal,
         }
     }

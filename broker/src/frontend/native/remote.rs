@@ -28,3 +28,9 @@ impl Translate for native::AttachRemoteRequest {
         context.change(self, Reply::plain)
     }
 }
+
+impl Translate for native::ListCatalogsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(self, Reply::plain)
+    }
+}

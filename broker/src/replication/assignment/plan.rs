@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
 use thalweg_storage::Head;
+use thalweg_storage::object::PendingMarker;
 
 use crate::cluster::{Delta, Image, Partition as PartitionEntry, Topic, may_join_isr};
 
@@ -29,6 +30,7 @@ pub(super) struct Wanted {
     pub(super) is_only_copy: bool,
     /// From the same image as the leader epoch.
     pub(super) head: Option<Head>,
+    pub(super) pending_markers: Vec<PendingMarker>,
 }
 
 impl Wanted {
@@ -41,7 +43,8 @@ impl Wanted {
         let is_only_copy = image.brokers().len() == 1 && entry.replicas.len() == 1;
         let (topic, entry) = (Arc::clone(topic), Arc::clone(entry));
         let head = image.tiering().head(at);
-        Some(Self { topic, entry, at, directory, unfit, is_only_copy, head })
+        let pending_markers = image.tiering().pending_markers(at).to_vec();
+        Some(Self { topic, entry, at, directory, unfit, is_only_copy, head, pending_markers })
     }
 
     /// `<topic>:<partition>`, the name in messages.

@@ -1,6 +1,6 @@
 //! The last stage of a start: runs the components of a registered broker, and serves clients.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use thalweg_remote::Cache;
@@ -24,7 +24,6 @@ use crate::replication::{AfterRestart, AssignmentDriver, LeaderSessions, Replica
 use crate::server::broker_identity::BrokerIdentity;
 use crate::server::listener_context::ClientService;
 use crate::server::peers::PeerLinks;
-use crate::tiering::TieringReport;
 
 /// Concurrent reads that may wait for the disk.
 const READS_MAX: usize = 8;
@@ -165,7 +164,6 @@ impl Parts {
     }
 
     /// Serves clients, including those that have connected since the broker listens.
-    #[expect(clippy::too_many_arguments, reason = "one for each part that was started before")]
     pub(super) fn serve_clients(
         &self,
         lease: Arc<Heartbeats>,
@@ -174,9 +172,15 @@ impl Parts {
         coordinator: Coordinator,
         compactor: CompactorHandle,
         decompressor: Decompressor,
-        tiering: Arc<Mutex<TieringReport>>,
     ) {
         let reads = ReadPool::new(READS_MAX, self.listening.metrics.broker.cold_reads.clone());
+        let registry = Arc::new(SchemaRegistry::new(
+            reads.clone(),
+            Arc::clone(&self.listening.metrics.schemas),
+            Arc::clone(&self.listening.clock),
+            supervised(&self.listening.metrics),
+            self.listening.stop.clone(),
+        ));
         let services = Arc::new(Services {
             table: Arc::clone(&self.table),
             metadata: self.membership.metadata.clone(),
@@ -186,13 +190,8 @@ impl Parts {
             followers,
             queues: coordinator.queues(reads.clone(), &self.listening.config),
             groups: coordinator,
-            registry: SchemaRegistry::new(
-                reads.clone(),
-                Arc::clone(&self.listening.metrics.schemas),
-                Arc::clone(&self.listening.clock),
-                supervised(&self.listening.metrics),
-                self.listening.stop.clone(),
-            ),
+            tiering: self.tier(Arc::clone(&registry)),
+            registry,
             compactor,
             decompressor,
             recompression: Recompression::default(),
@@ -203,7 +202,6 @@ impl Parts {
             ),
             reads,
             cache: self.cache.clone(),
-            tiering,
             searches: SearchPool::new(Arc::clone(&self.listening.metrics.search)),
             clients: Arc::clone(&self.listening.metrics.connections.clients),
             auth: Arc::clone(&self.listening.auth),

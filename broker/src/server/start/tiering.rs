@@ -9,8 +9,10 @@ use super::error::StartError;
 use super::listening::Listening;
 use super::parts::Parts;
 use crate::config::Text;
+use crate::coordinator::SchemaRegistry;
 use crate::tiering::{
-    TieringOptions, TieringReport, retain, survey, sweep_store, upload, write_catalogs,
+    TieringOptions, TieringReport, copy_schemas, mend_store, retain, survey, sweep_store, upload,
+    write_catalogs,
 };
 
 /// The store with its cache; `None` without `tiering.url`. Checks the settings and their files, and sends no request: a
@@ -27,6 +29,10 @@ pub(super) fn open_store(listening: &Listening) -> Result<Option<Cache>, StartEr
         credentials_file: config.credentials_file.clone(),
         cloud_identity: config.cloud_identity,
         allow_cleartext: config.allow_cleartext,
+        bucket_in_host: config.bucket_in_host,
+        encryption: text(&config.encryption),
+        kms_key: text(&config.kms_key),
+        proxy: text(&config.proxy),
     };
     let backend = Arc::new(Backend::open(&options).map_err(invalid)?);
     let files: Vec<_> = options.credentials_file.into_iter().chain(options.ca_file).collect();
@@ -48,7 +54,7 @@ fn invalid(OpenError { option, problem, switch }: OpenError) -> StartError {
 
 impl Parts {
     /// Returns the observations of the tasks.
-    pub(super) fn tier(&self) -> Arc<Mutex<TieringReport>> {
+    pub(super) fn tier(&self, registry: Arc<SchemaRegistry>) -> Arc<Mutex<TieringReport>> {
         let options = TieringOptions {
             config: Arc::clone(&self.listening.config),
             table: Arc::clone(&self.table),
@@ -62,6 +68,8 @@ impl Parts {
         let (led, surveys) = watch::channel(Vec::new());
         self.spawn("survey of tiered partitions", survey(options.clone(), led));
         self.spawn("uploads", upload(options.clone(), surveys.clone()));
+        self.spawn("mending of the store", mend_store(options.clone(), surveys.clone()));
+        self.spawn("copies of the schemas", copy_schemas(options.clone(), registry));
         self.spawn("remote retention", retain(options.clone(), surveys));
         self.spawn("catalogs", write_catalogs(options.clone(), written));
         // The lost changes may have named objects.

@@ -3,15 +3,21 @@
 use std::sync::Arc;
 
 use thalweg_foundation::MutexExt;
-use thalweg_remote::{Condition, Objects};
+use thalweg_remote::Objects;
 use tokio::sync::watch;
 
 use super::options::TieringOptions;
 use crate::base::run_blocking;
 use crate::cluster::Catalog;
 use crate::metrics::amount;
-use crate::tiering::catalogs::{CatalogStep, CatalogWriter, newest_catalog};
-use crate::tiering::sweep::sweep;
+use crate::tiering::catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
+use crate::tiering::sweep::{Sweep, SweepOptions, Sweeper};
+
+/// With hourly sweeps, each partition is listed once a day. That finds missing objects, and those of failed uploads.
+const LISTING_PERIOD: usize = 24;
+
+const STALLED: &str =
+    "the leader of _schemas has not stored the schemas of its records; see `thalweg cluster check`";
 
 /// The last catalog that this broker has written, while it is the controller.
 type Written = Option<Arc<Catalog>>;
@@ -44,17 +50,25 @@ pub(crate) async fn write_catalogs(options: TieringOptions, written: watch::Send
                 }
             }
         }
-        if options.metadata.image().controller() != options.table.me() {
+        let image = options.metadata.image();
+        if image.controller() != options.table.me() {
             options.report.locked().catalog_error = None;
+        } else if writer.is_stalled(&image, options.clock.now()) {
+            report_catalog(&options, Some(STALLED.to_owned()));
         }
     }
 }
 
 /// Returns whether the store has confirmed the catalog.
 async fn store(options: &TieringOptions, objects: &Objects, catalog: Arc<Catalog>) -> bool {
-    let key = catalog.label().name.key();
+    let name = catalog.label().name;
     let bytes = run_blocking(move || catalog.encode()).await;
-    let error = objects.store().put(&key, bytes, Condition::Always).await.err();
+    let stored = store_catalog(&**objects.store(), name, bytes).await;
+    report_catalog(options, stored.as_ref().err().map(ToString::to_string));
+    stored.is_ok()
+}
+
+fn report_catalog(options: &TieringOptions, error: Option<String>) {
     let counter =
         if error.is_some() { &options.metrics.catalog_failures } else { &options.metrics.catalogs };
     counter.increment(1);
@@ -65,44 +79,64 @@ async fn store(options: &TieringOptions, objects: &Objects, catalog: Arc<Catalog
     if let (None, Some(error)) = (former, &error) {
         tracing::error!("{error}");
     }
-    error.is_none()
 }
 
 /// Runs until it is cancelled. Each sweep works from the catalog that was the last when its delay began.
 pub(crate) async fn sweep_store(options: TieringOptions, mut written: watch::Receiver<Written>) {
-    let (Some(objects), metrics) = (&options.objects, &options.metrics) else { return };
+    let Some(objects) = &options.objects else { return };
+    let hold = options.config.tiering.take_over_hold_ms.duration();
+    let new_sweeper = || Sweeper::new(SweepOptions { hold, listing_period: LISTING_PERIOD });
+    let mut sweeper = new_sweeper();
     loop {
         let last = written.wait_for(Option::is_some).await.ok().and_then(|last| last.clone());
         let Some(catalog) = last.filter(|_| written.has_changed().is_ok()) else { return };
         let delayed_sweep = async {
+            // After an error, the sweep tries again and reports it.
+            if let Ok(end) = sweeper.hold_end(&**objects.store(), catalog.label().name).await {
+                options.report.locked().hold_end = end;
+            }
             tokio::time::sleep(options.config.tiering.sweep_delay_ms.duration()).await;
-            sweep(objects, &catalog, &|| options.metadata.image()).await
+            let now = options.clock.expiry_time();
+            sweeper.sweep(objects, &catalog, &|| options.metadata.image(), now).await
         };
         let withdrawn = async { drop(written.wait_for(Option::is_none).await) };
         let swept = tokio::select! {
             biased;
-            () = withdrawn => {
-                // The next sweep shows these figures, possibly on another controller.
-                metrics.missing_objects.set(0);
-                metrics.unknown_folders.set(0);
-                continue;
-            }
-            swept = delayed_sweep => swept,
+            () = withdrawn => None,
+            swept = delayed_sweep => Some(swept),
         };
-        metrics.sweeps.increment(1);
-        metrics.swept_objects.increment(swept.deleted_objects);
-        metrics.missing_objects.set(amount(swept.missing_objects));
-        metrics.unknown_folders.set(amount(swept.unknown_folders));
-        if let Some(problem) = &swept.problem {
-            metrics.sweep_failures.increment(1);
-            tracing::warn!(problem, "the sweep of the store is incomplete");
+        if let Some(swept) = swept {
+            report_sweep(&options, swept).await;
+            continue;
         }
-        if swept.missing_objects > 0 {
-            tracing::error!(
-                objects = swept.missing_objects,
-                "objects are missing in the store; check the bucket's own expiry rules, and run `thalweg remote verify`"
-            );
-        }
-        options.report.locked().sweep = Some((options.clock.wall(), swept));
+        sweeper = new_sweeper();
+        // The next sweep shows these figures, possibly on another controller.
+        options.metrics.missing_objects.set(0);
+        options.metrics.unknown_folders.set(0);
+        let mut report = options.report.locked();
+        report.hold_end = None;
+        report.sweep = None;
     }
+}
+
+async fn report_sweep(options: &TieringOptions, swept: Sweep) {
+    if let Some(report) = swept.report(&options.metadata.image()) {
+        options.submit(report).await;
+    }
+    let metrics = &options.metrics;
+    metrics.sweeps.increment(1);
+    metrics.swept_objects.increment(swept.deleted_objects);
+    metrics.missing_objects.set(amount(swept.missing_objects));
+    metrics.unknown_folders.set(amount(swept.unknown_folders));
+    if let Some(problem) = &swept.problem {
+        metrics.sweep_failures.increment(1);
+        tracing::warn!(problem, "the sweep of the store is incomplete");
+    }
+    if swept.missing_objects > 0 {
+        tracing::error!(
+            objects = swept.missing_objects,
+            "objects are missing in the store; check the bucket's own expiry rules, and run `thalweg remote verify`"
+        );
+    }
+    options.report.locked().sweep = Some((options.clock.wall(), swept));
 }

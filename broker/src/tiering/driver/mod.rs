@@ -3,15 +3,19 @@
 mod backlog_sizes;
 mod controller;
 mod directory_reads;
+mod mender;
 mod options;
 mod retention;
+mod schemas;
 mod survey;
 mod uploader;
 
 #[cfg(test)]
 pub(super) use backlog_sizes::BacklogSizes;
 pub(crate) use controller::{sweep_store, write_catalogs};
+pub(crate) use mender::mend_store;
 pub(crate) use options::TieringOptions;
 pub(crate) use retention::retain;
+pub(crate) use schemas::copy_schemas;
 pub(crate) use survey::survey;
 pub(crate) use uploader::upload;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use thalweg_foundation::MutexExt;
+use thalweg_protocol::Offset;
 use thalweg_remote::{Chain, Objects, Oldest};
 use tokio::sync::watch;
 
@@ -55,6 +56,9 @@ pub(crate) async fn retain(options: TieringOptions, mut surveys: watch::Receiver
         facts.retain(|facts| limits.get(&facts.partition) == Some(&facts.limits));
         let round = starts.round(&facts, options.clock.expiry_time());
         unread.extend(round.reads.into_iter().map(|chain| (chain.partition, chain)));
+        for raise in round.raises.iter().filter(|raise| raise.log_start > Offset::ZERO) {
+            tracing::info!(partition = %raise.partition, log_start = %raise.log_start, "raising the log start of a tiered partition");
+        }
         if !round.raises.is_empty() {
             options.submit(ControllerRequest::RaiseStarts { raises: round.raises }).await;
         }

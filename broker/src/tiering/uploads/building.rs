@@ -3,19 +3,22 @@
 use std::ops::Range;
 
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TopicPartition};
-use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRequest};
+use thalweg_storage::object::{
+    BuiltObject, ObjectLimits, ObjectList, ObjectRequest, PendingMarker,
+};
 use thalweg_storage::{Head, ReadError};
 
 use crate::partition::Partition;
 use crate::tiering::led::{Led, leads_exactly};
 
 /// The state of a partition that this broker leads.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct UploadFacts {
     pub partition: TopicPartition,
     pub directory: DirectoryId,
     pub epoch: LeaderEpoch,
     pub head: Head,
+    pub pending_markers: Vec<PendingMarker>,
     /// False if the topic has stopped its uploads.
     pub is_enabled: bool,
     pub local_start: Offset,
@@ -44,6 +47,7 @@ impl UploadFacts {
             directory: led.directory(),
             epoch: led.epoch,
             head: led.head?,
+            pending_markers: led.pending_markers.clone(),
             is_enabled: led.settings.uploads,
             uploadable_end: led.partition.uploadable_end(),
             local_start: led.partition.reader().local_start(),
@@ -63,6 +67,8 @@ pub struct BuildOrder {
     /// The leader epoch and the random number for its name.
     pub name: (LeaderEpoch, u64),
     pub earlier: ObjectList,
+    /// Those of the previous object.
+    pub pending_markers: Vec<PendingMarker>,
     pub log_start: Offset,
     pub limits: ObjectLimits,
 }
@@ -70,7 +76,26 @@ pub struct BuildOrder {
 impl BuildOrder {
     /// Builds the object. Offsets that no replica can read become a lost range. An error says why the partition has to wait.
     pub fn build(&self, partition: &Partition) -> Result<BuiltObject, String> {
-        let built = self.read(partition);
+        self.unless_deposed(partition, self.read(partition))
+    }
+
+    /// Builds an object for offsets that the store has lost. Never gives records up that the disk has.
+    pub fn rebuild(&self, partition: &Partition) -> Result<BuiltObject, String> {
+        let Range { start, end } = self.offsets;
+        let reader = partition.reader();
+        let built = match reader.rebuild_object(&self.request(partition, end)) {
+            Ok(Some(built)) => Ok(built),
+            Ok(None) => Err(format!("the disk has no batch for the missing offset {start}")),
+            Err(error) => Err(error.to_string()),
+        };
+        self.unless_deposed(partition, built)
+    }
+
+    fn unless_deposed(
+        &self,
+        partition: &Partition,
+        built: Result<BuiltObject, String>,
+    ) -> Result<BuiltObject, String> {
         // Only a follower truncates. So if the epoch still holds, all records are from one history.
         if leads_exactly(partition, self.leader_epoch) {
             built
@@ -79,17 +104,23 @@ impl BuildOrder {
         }
     }
 
-    fn read(&self, partition: &Partition) -> Result<BuiltObject, String> {
-        let (reader, Range { start, end }) = (partition.reader(), self.offsets.clone());
-        let request = |end| ObjectRequest {
+    fn request<'a>(&'a self, partition: &'a Partition, end: Offset) -> ObjectRequest<'a> {
+        ObjectRequest {
             topic_name: partition.topic().as_str(),
-            offsets: start..end,
+            offsets: self.offsets.start..end,
             epoch: self.name.0,
             random: self.name.1,
             earlier: &self.earlier,
+            pending_markers: &self.pending_markers,
             log_start: self.log_start,
             limits: self.limits,
-        };
+        }
+    }
+
+    fn read(&self, partition: &Partition) -> Result<BuiltObject, String> {
+        let reader = partition.reader();
+        let Range { start, end } = self.offsets;
+        let request = |end| self.request(partition, end);
         let local_start = reader.local_start();
         if partition.head().is_some_and(|head| start < head.log_start) {
             return Err(format!("the records at offset {start} were deleted meanwhile"));

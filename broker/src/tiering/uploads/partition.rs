@@ -9,7 +9,7 @@ use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset};
 use thalweg_remote::Chain;
-use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef};
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef, PendingMarker};
 
 use super::arrivals::Arrivals;
 use super::building::{BuildOrder, UploadFacts};
@@ -39,6 +39,7 @@ pub struct Backlog {
 #[derive(Debug)]
 struct Upload {
     object: ObjectRef,
+    pending_markers: Vec<PendingMarker>,
     /// `None` once the store has confirmed it.
     content: Option<BuiltObject>,
     job: Option<Job>,
@@ -100,8 +101,9 @@ impl PartitionUploads {
     }
 
     pub(super) fn observe(&mut self, facts: UploadFacts, now: Monotonic) {
-        let (old, new) = (std::mem::replace(&mut self.facts, facts).head, facts.head);
+        let new = facts.head;
         self.arrivals.note(new.remote_end, facts.high_watermark, now);
+        let old = std::mem::replace(&mut self.facts, facts).head;
         if (old.remote_end, old.last) == (new.remote_end, new.last) {
             return;
         }
@@ -194,9 +196,19 @@ impl PartitionUploads {
                     name = (LeaderEpoch::FIRST, 0);
                 }
                 let (offsets, log_start) = (self.next_offset()..uploadable_end, head.log_start);
+                let last = self.uploads.back().map(|upload| &upload.pending_markers);
+                let pending_markers = last.unwrap_or(&self.facts.pending_markers).clone();
                 UploadStep::Build(
                     job,
-                    BuildOrder { leader_epoch, offsets, name, earlier, log_start, limits },
+                    BuildOrder {
+                        leader_epoch,
+                        offsets,
+                        name,
+                        earlier,
+                        pending_markers,
+                        log_start,
+                        limits,
+                    },
                 )
             }
         }
@@ -216,6 +228,7 @@ impl PartitionUploads {
             self.earlier = Some(built.list.clone());
             self.uploads.push_back(Upload {
                 object: built.object,
+                pending_markers: built.pending_markers.clone(),
                 content: Some(built),
                 job: None,
             });
@@ -250,7 +263,14 @@ impl PartitionUploads {
         if planted(Defect::DiscardOnTimeout) {
             for Upload { object, content, .. } in self.uploads.iter_mut().take(count) {
                 let (object, bytes, list) = (*object, Bytes::new(), ObjectList::default());
-                *content = Some(BuiltObject { partition, object, bytes, list, has_doubts: false });
+                *content = Some(BuiltObject {
+                    partition,
+                    object,
+                    bytes,
+                    list,
+                    pending_markers: Vec::new(),
+                    has_doubts: false,
+                });
             }
         }
         let objects = || self.uploads.iter().take(count).map(|upload| upload.object);
@@ -261,6 +281,7 @@ impl PartitionUploads {
             last: objects().next_back()?,
             newest: objects().map(|object| object.newest()).max()?,
             bytes: objects().map(|object| object.batch_bytes).sum(),
+            pending_markers: self.uploads.get(count.checked_sub(1)?)?.pending_markers.clone(),
         })
     }
 

@@ -11,6 +11,7 @@ use super::append_error::AppendError;
 use super::append_outcome::AppendedMarker;
 use super::checked_batch::CheckedBatch;
 use super::log::Log;
+use crate::object::PendingMarker;
 use crate::producer::{LastMarker, OpenTransaction, SequenceError, TransactionChange};
 use crate::segment::Segment;
 
@@ -62,6 +63,40 @@ impl Log {
         let last = self.producers.last_marker(pair.id);
         let number = last.map_or(TransactionNumber::new(0), |last| last.number);
         self.store_marker(pair, number, Marker::Abort, epoch, now).map(Some)
+    }
+
+    /// Appends those markers of the store's last transactions that the log lacks, because it has started over at
+    /// `remote_end` or has lost its end. Returns their number. Call it before any other append of a new leader.
+    pub fn append_pending_markers(
+        &mut self,
+        pending: &[PendingMarker],
+        remote_end: Offset,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<usize, AppendError> {
+        // Each marker takes an offset, so a longer log has had all of them.
+        let is_short =
+            usize::try_from(self.log_end().since(remote_end)).is_ok_and(|it| it < pending.len());
+        let has_started_over = is_short && self.local_start() >= remote_end;
+        let mut count = 0;
+        for PendingMarker { pair, marker } in pending.iter().copied() {
+            let open = self.producers.open_transaction(pair.id);
+            let last = self.producers.last_marker(pair.id);
+            let is_lacking = match open {
+                Some(open) => open.first_offset < remote_end,
+                None => has_started_over && last.is_none_or(|last| last.offset < remote_end),
+            };
+            if is_lacking {
+                let number = last.map_or(TransactionNumber::new(0), |last| last.number);
+                self.store_marker(open.map_or(pair, |open| open.pair), number, marker, epoch, now)?;
+                count += 1;
+            }
+        }
+        if count > 0 && has_started_over && self.producers.oldest_open().is_none() {
+            // A new cluster gives the ids of these producers to others.
+            self.append_seal(epoch, now)?;
+        }
+        Ok(count)
     }
 
     fn store_marker(

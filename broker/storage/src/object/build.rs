@@ -12,8 +12,9 @@ use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use super::keys::ObjectKeys;
 use super::list::ObjectList;
 use super::name::ObjectName;
+use super::pending::{PendingMarker, Unmarked};
 use super::reference::ObjectRef;
-use super::trailer::{BlockEntry, Trailer};
+use super::trailer::{BlockEntry, LOST_BLOCK, Trailer};
 use crate::error::ReadError;
 use crate::index::KeyRun;
 use crate::read::LogReader;
@@ -53,6 +54,8 @@ pub struct ObjectRequest<'a> {
     pub random: u64,
     /// Ends where `offsets` begin, unless all its objects lie below `log_start`.
     pub earlier: &'a ObjectList,
+    /// Those of the previous object.
+    pub pending_markers: &'a [PendingMarker],
     /// A log start that the controller has committed.
     pub log_start: Offset,
     pub limits: ObjectLimits,
@@ -65,6 +68,7 @@ pub struct BuiltObject {
     pub bytes: Bytes,
     /// The list that the next object gets.
     pub list: ObjectList,
+    pub pending_markers: Vec<PendingMarker>,
     /// Whether damage hides the outcome of a transaction. The object keeps the doubt even if the log is repaired later.
     pub has_doubts: bool,
 }
@@ -76,11 +80,29 @@ impl LogReader {
         &self,
         request: &ObjectRequest<'_>,
     ) -> Result<Option<BuiltObject>, ReadError> {
+        self.build_from(request.offsets.start, request)
+    }
+
+    /// Like [`build_object`](Self::build_object), for an object that the store has lost. The offsets below the local start
+    /// become a block without records.
+    pub fn rebuild_object(
+        &self,
+        request: &ObjectRequest<'_>,
+    ) -> Result<Option<BuiltObject>, ReadError> {
+        self.build_from(request.offsets.start.max(self.local_start()), request)
+    }
+
+    fn build_from(
+        &self,
+        start: Offset,
+        request: &ObjectRequest<'_>,
+    ) -> Result<Option<BuiltObject>, ReadError> {
         // Load the list before the reads: retention may remove the aborts of batches that were read.
         let segments = self.shared.segments.load_full();
-        let Range { start, end } = request.offsets;
+        let end = request.offsets.end;
         let range_bytes = self.bytes_from(start).saturating_sub(self.bytes_from(end));
         let mut body = Body::new(request, usize::try_from(range_bytes).unwrap_or(usize::MAX));
+        body.lose_below(start);
         loop {
             match self.add_piece(&mut body, end) {
                 Ok(true) => {}
@@ -97,8 +119,9 @@ impl LogReader {
         let mut trailer = self.empty_trailer(request, offsets.end);
         (trailer.aborts, trailer.doubts) = (found.by_first_offset(), doubts);
         trailer.object.last_epoch = last.leader_epoch;
+        let pending_markers = body.unmarked.markers(&trailer);
         let bytes = body.finish(&mut trailer);
-        Ok(Some(seal(bytes, trailer)))
+        Ok(Some(BuiltObject { pending_markers, ..seal(bytes, trailer) }))
     }
 
     /// Builds an object that marks all requested offsets as lost.
@@ -191,6 +214,7 @@ struct Body {
     last: Option<(u64, BatchHeader)>,
     /// `None` if there will be no index.
     keys: Option<Keys>,
+    unmarked: Unmarked,
 }
 
 impl Body {
@@ -201,7 +225,24 @@ impl Body {
         // Each growth would copy the whole object. The index needs 8 bytes for a key.
         let batch_bytes = range_bytes.min(limits.bytes_max);
         let bytes = Vec::with_capacity(batch_bytes + batch_bytes / 32 + TRAILER_BYTES_USUAL);
-        Self { limits, bytes, blocks: Vec::new(), next, base: next, last: None, keys }
+        let unmarked = Unmarked::after(request.pending_markers);
+        Self { limits, bytes, blocks: Vec::new(), next, base: next, last: None, keys, unmarked }
+    }
+
+    /// Begins the object with a block without records, if its first offset is below `start`.
+    fn lose_below(&mut self, start: Offset) {
+        if self.next < start {
+            self.bytes.extend_from_slice(&LOST_BLOCK);
+            self.blocks.push(BlockEntry {
+                offsets: self.next..start,
+                range: 0..self.bytes.len() as u64,
+                largest_timestamp: TimestampMs::NONE,
+                crc: 0,
+            });
+            self.next = start;
+            // With an index, a search would pass the lost records in silence.
+            self.keys = None;
+        }
     }
 
     /// Returns false if the object is full without this batch.
@@ -216,7 +257,8 @@ impl Body {
         }
         self.bytes.extend_from_slice(batch.bytes());
         let end = self.bytes.len() as u64;
-        match self.blocks.last_mut() {
+        self.unmarked.add(&header);
+        match self.blocks.last_mut().filter(|block| !block.is_lost()) {
             Some(block) if end - block.range.start <= self.limits.block_bytes as u64 => {
                 (block.offsets.end, block.range.end) = (header.next_offset(), end);
                 block.largest_timestamp = block.largest_timestamp.max(header.max_timestamp);
@@ -280,6 +322,7 @@ fn seal(mut bytes: Vec<u8>, mut trailer: Trailer) -> BuiltObject {
         object: trailer.object,
         bytes: bytes.into(),
         list: trailer.list(),
+        pending_markers: Vec::new(),
         has_doubts: !trailer.doubts.is_empty(),
     }
 }

@@ -15,6 +15,7 @@ mod build;
 mod keys;
 mod list;
 mod name;
+mod pending;
 mod reference;
 mod trailer;
 
@@ -22,6 +23,7 @@ pub use block::{Block, BlockRead};
 pub use build::{BuiltObject, ObjectLimits, ObjectRequest};
 pub use keys::{KeyBucket, ObjectKeys};
 pub use list::{ListEntry, ObjectList};
-pub use name::{CATALOG_FOLDER, ObjectName, partition_folder};
+pub use name::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER, partition_folder};
+pub use pending::PendingMarker;
 pub use reference::ObjectRef;
 pub use trailer::{BlockEntry, FOOTER_BYTES, Trailer};

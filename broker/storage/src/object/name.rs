@@ -7,6 +7,9 @@ use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 /// The folder of the catalogs.
 pub const CATALOG_FOLDER: &str = "catalog";
 
+/// The folder of the copies of the schema registry.
+pub const SCHEMAS_FOLDER: &str = "schemas";
+
 /// The folder of a partition's objects.
 pub fn partition_folder(partition: TopicPartition) -> String {
     format!("{}/{}", partition.topic, partition.partition)

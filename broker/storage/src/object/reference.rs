@@ -41,6 +41,26 @@ impl ObjectRef {
         }
     }
 
+    /// Stands for missing objects whose names are unknown, and which end where `successor` begins.
+    /// No list in the store has it.
+    pub fn hole(first: Offset, successor: &Self) -> Self {
+        // The missing records are at most as young as those after them.
+        let time = if successor.is_gap() { TimestampMs::new(i64::MAX) } else { successor.newest() };
+        Self {
+            name: ObjectName { first, end: successor.name.first, random: 0, ..successor.name },
+            bytes: 0,
+            batch_bytes: 0,
+            trailer_bytes: 0,
+            largest_timestamp: time,
+            last_append: time,
+            last_epoch: LeaderEpoch::UNCHECKED,
+        }
+    }
+
+    pub const fn is_hole(&self) -> bool {
+        self.bytes == 0
+    }
+
     /// Whether the object stands for records that no replica had any more.
     pub const fn is_lost(&self) -> bool {
         self.batch_bytes == 0

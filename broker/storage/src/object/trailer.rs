@@ -19,6 +19,9 @@ pub const FOOTER_BYTES: usize = 14;
 const TAG: [u8; 8] = *b"THALWOBJ";
 const VERSION: u16 = 1;
 
+/// The content of a block without records. No batch is so short.
+pub(super) const LOST_BLOCK: [u8; 1] = [0];
+
 const IDENTITY: u16 = 1;
 const BLOCKS: u16 = 2;
 const ABORTS: u16 = 3;
@@ -39,6 +42,11 @@ pub struct BlockEntry {
 impl BlockEntry {
     pub const fn bytes(&self) -> u64 {
         self.range.end - self.range.start
+    }
+
+    /// Whether it stands for records that the disks no longer had when the object was stored again.
+    pub const fn is_lost(&self) -> bool {
+        self.bytes() == LOST_BLOCK.len() as u64
     }
 }
 

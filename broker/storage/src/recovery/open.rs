@@ -26,7 +26,8 @@ use crate::producer::ProducerTable;
 use crate::read::{Shared, Unstable};
 use crate::segment::{PartitionDir, Preallocation, RecentBatches, Segment, Segments};
 use crate::state::{
-    CompactionProgress, EpochTable, FileKind, FileName, METADATA_FILE, PartitionMetadata, RewriteMark, StartMark,
+    CompactionProgress, EpochTable, FileKind, FileName, METADATA_FILE, PartitionMetadata,
+    RewriteMark, StartMark,
 };
 use crate::sync::{FolderNames, LogEnds};
 
@@ -226,7 +227,8 @@ fn list(
     }
     partition_dir.remove_companions_of(&listed, |base| !logs.contains(&base));
     let temporary = listed.iter().filter(|path| path.extension().is_some_and(|it| it == "tmp"));
-    for path in temporary.filter(|path| !start.needs(path) && RewriteMark::of_file(path).is_none()) {
+    for path in temporary.filter(|path| !start.needs(path) && RewriteMark::of_file(path).is_none())
+    {
         // The unfinished replacement of a file, left by a crash.
         drop(partition_dir.fs.remove(path));
     }

@@ -94,7 +94,9 @@ fn remote() -> Vec<Row> {
             from: Offset::ZERO,
             records: false,
         }),
+        native(&[(Alter, Cluster)], |_| n::ListCatalogsRequest { before: None }),
         native(&[], |_| n::AttachRemoteRequest {
+            catalog: None,
             take_over: false,
             ignore_catalog: false,
             discard_local: false,

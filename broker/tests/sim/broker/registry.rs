@@ -173,6 +173,7 @@ impl Led {
             leader_epoch: self.epoch,
             unclean_epoch: broker.image().partition(at).unwrap().unclean_epoch,
             is_mirror: false,
+            attachments: broker.image().tiering().claim().attachments,
             batch_bytes_max: self.partition.settings().batch_bytes_max,
             bytes_max: usize::MAX,
         }

@@ -26,6 +26,9 @@ pub enum Purpose {
     Heads,
     Retention,
     Catalog,
+    Schemas,
+    /// Reports missing objects, or their return.
+    Suspicions,
 }
 
 impl Purpose {
@@ -39,6 +42,8 @@ impl Purpose {
             | Self::HandOver
             | Self::Heads
             | Self::Retention
+            | Self::Schemas
+            | Self::Suspicions
             | Self::Catalog => Duration::from_secs(2),
         }
     }

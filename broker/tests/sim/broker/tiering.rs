@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use thalweg_broker::base::{Clock, Monotonic};
-use thalweg_broker::cluster::{Catalog, ControllerRequest, Image};
+use thalweg_broker::cluster::{Catalog, ControllerRequest, Image, Ownership};
 use thalweg_broker::partition::Table;
 use thalweg_broker::tiering::{
-    CatalogStep, CatalogWriter, LogStarts, RetentionFacts, UploadFacts, UploadStep, Uploads,
-    led_partitions, newest_catalog, sweep,
+    BuildOrder, CatalogStep, CatalogWriter, Led, LogStarts, Mending, RetentionFacts, Sweeper,
+    UploadFacts, UploadStep, Uploads, led_partitions, newest_catalog, schemas_confirmation,
+    store_catalog,
 };
 use thalweg_protocol::BrokerId;
-use thalweg_remote::{Chain, Condition, Objects};
+use thalweg_remote::{Chain, Objects};
 
 use super::process::ProcessContext;
 use super::submissions::{Purpose, Submissions};
@@ -52,6 +53,7 @@ enum Work {
     ReadOldest(Chain),
     Catalog(CatalogStep),
     Sweep(Arc<Catalog>),
+    Mend(Box<Led>),
 }
 
 #[derive(Debug)]
@@ -60,6 +62,7 @@ pub struct TieringDriver {
     uploads: Uploads,
     starts: LogStarts,
     catalogs: CatalogWriter,
+    sweeper: Sweeper,
     /// Each with the time at which it takes effect and ends.
     pending: Vec<(Monotonic, Work)>,
     next_tick: Monotonic,
@@ -78,6 +81,7 @@ impl TieringDriver {
             uploads: Uploads::new(timing.uploads),
             starts: LogStarts::default(),
             catalogs: CatalogWriter::new(me, timing.uploads.interval),
+            sweeper: Sweeper::new(timing.sweeps),
             pending: Vec::new(),
             next_tick: Monotonic::ZERO,
             next_round: Monotonic::ZERO,
@@ -118,6 +122,10 @@ impl TieringDriver {
         self.uploads.observe(led.iter().filter_map(UploadFacts::of).collect(), host.now);
         self.starts.observe(&led);
         let is_round = host.now >= self.next_round;
+        if is_round && host.objects.is_some() {
+            self.begin_mending(&led, host, context);
+            confirm_schemas(host);
+        }
         led.retain(|led| is_round || self.starts.is_urgent(led));
         if !host.awaits(&Purpose::Retention) {
             let facts: Vec<_> = led.iter().map(RetentionFacts::of).collect();
@@ -137,6 +145,15 @@ impl TieringDriver {
         }
     }
 
+    fn begin_mending(&mut self, led: &[Led], host: &Host<'_>, context: &mut ProcessContext<'_>) {
+        if self.pending.iter().any(|(_, work)| matches!(work, Work::Mend(_))) {
+            return;
+        }
+        for led in led.iter().filter(|led| led.head.is_some_and(|head| head.suspicion.is_some())) {
+            self.begin(Work::Mend(Box::new(led.clone())), host.now, context);
+        }
+    }
+
     /// Begins the controller's next step for a catalog, and its next sweep.
     fn control(&mut self, host: &Host<'_>, context: &mut ProcessContext<'_>) {
         let is_writing = self.pending.iter().any(|(_, work)| matches!(work, Work::Catalog(_)));
@@ -148,6 +165,7 @@ impl TieringDriver {
         }
         if self.catalogs.written().is_none() {
             self.pending.retain(|(_, work)| !matches!(work, Work::Sweep(_)));
+            self.sweeper = Sweeper::new(self.timing.sweeps);
         } else if !self.pending.iter().any(|(_, work)| matches!(work, Work::Sweep(_))) {
             let at = host.now.plus(self.timing.sweep_delay);
             self.pending
@@ -163,12 +181,36 @@ impl TieringDriver {
                 self.starts.list_read(&chain, oldest);
             }
             Work::Catalog(step) => self.write_catalog(step, host, context),
-            Work::Sweep(catalog) => {
-                let image = Arc::clone(host.image);
-                let swept = at_once(sweep(host.objects.unwrap(), &catalog, &|| Arc::clone(&image)));
-                context.log(|| format!("sweeps from {}: {swept:?}", catalog.label().name));
-                context.totals.note(Occurrence::SweptObject, swept.deleted_objects);
-            }
+            Work::Sweep(catalog) => self.sweep(&catalog, host, context),
+            Work::Mend(led) => self.mend(&led, host, context),
+        }
+    }
+
+    fn sweep(&mut self, catalog: &Catalog, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {
+        let image = host.image;
+        let now = host.clock.expiry_time();
+        let swept =
+            at_once(self.sweeper.sweep(host.objects.unwrap(), catalog, &|| Arc::clone(image), now));
+        context.log(|| format!("sweeps from {}: {swept:?}", catalog.label().name));
+        context.totals.note(Occurrence::SweptObject, swept.deleted_objects);
+        if let Some(report) = swept.report(image) {
+            host.submit(Purpose::Suspicions, &report);
+        }
+    }
+
+    fn mend(&self, led: &Led, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {
+        let objects = host.objects.unwrap();
+        let newest = at_once(newest_catalog(&**objects.store()));
+        if !newest.is_ok_and(|newest| host.image.tiering().ownership(newest) == Ownership::Owner) {
+            return;
+        }
+        let rebuild = |order: BuildOrder| std::future::ready(order.rebuild(&led.partition));
+        let (limits, random) = (self.timing.uploads.limits, context.rng.u64(..));
+        let stored = at_once(Mending { objects, led, limits, random, rebuild }.run());
+        context.log(|| format!("mends {}: {stored:?}", led.partition));
+        if stored.is_ok() {
+            let checked = vec![(led.partition.at(), led.head.unwrap().suspicion.unwrap())];
+            host.submit(Purpose::Suspicions, &ControllerRequest::ClearSuspicions { checked });
         }
     }
 
@@ -224,15 +266,24 @@ impl TieringDriver {
             }
             CatalogStep::Submit(request) => host.submit(Purpose::Catalog, &request),
             CatalogStep::Store(catalog) => {
-                let key = catalog.label().name.key();
-                let stored = at_once(store.put(&key, catalog.encode(), Condition::Always));
-                context.log(|| format!("stores {key}: {:?}", stored.as_ref().err()));
+                let name = catalog.label().name;
+                let stored = at_once(store_catalog(&**store, name, catalog.encode()));
+                context.log(|| format!("stores catalog {name}: {:?}", stored.as_ref().err()));
                 if stored.is_ok() {
                     context.totals.note(Occurrence::StoredCatalog, 1);
                     self.catalogs.stored();
                 }
             }
         }
+    }
+}
+
+/// The simulated store gets no copy of the schemas, but catalogs wait for the confirmation.
+fn confirm_schemas(host: &mut Host<'_>) {
+    let is_awaited = host.image.catalog_awaits_schemas() && !host.awaits(&Purpose::Schemas);
+    if let Some((_, request)) = schemas_confirmation(host.table, host.image).filter(|_| is_awaited)
+    {
+        host.submit(Purpose::Schemas, &request);
     }
 }
 

@@ -1,6 +1,6 @@
 //! One cluster's way to the simulated store. Scripts delay single writes in it, and the checks look past its faults.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
@@ -69,6 +69,11 @@ impl Bucket {
         let is_applied = self.store.apply_late();
         self.state().late_changes += u64::from(is_applied);
         is_applied
+    }
+
+    pub fn content(&self) -> BTreeMap<String, Bytes> {
+        let objects = self.store.keys().into_iter();
+        objects.filter_map(|key| self.store.object(&key).map(|bytes| (key, bytes))).collect()
     }
 
     pub fn hold_writes(&self, prefix: &str) {

@@ -41,6 +41,8 @@ pub struct Checks {
     pub newest: Option<Catalog>,
     /// The cluster is new to the store or has lost metadata, and has not taken the store over since.
     pub may_be_foreign: bool,
+    /// A script has taken objects or catalogs away, and they are not back yet.
+    pub has_losses: bool,
     /// The log starts that an operator has asked for.
     pub requested: Bounds,
     /// The offsets below which replicas may lack records that no catalog lists.
@@ -60,6 +62,7 @@ impl Checks {
             changes: None,
             newest: None,
             may_be_foreign: !bucket.store.keys().is_empty(),
+            has_losses: false,
             requested: Bounds::default(),
             excused: Bounds::default(),
             lasts: BTreeMap::new(),
@@ -82,6 +85,10 @@ impl Checks {
         for (at, head) in self.image.tiering().heads() {
             // An unclean election does not undo this deletion.
             invariants.deleted(at, head.log_start);
+        }
+        if self.has_losses {
+            (self.newest, self.changes) = (None, None);
+            return Ok(());
         }
         let was_owner = self.is_owner(&before);
         let has_changed = self.follow_store()?;

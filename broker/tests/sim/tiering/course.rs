@@ -6,10 +6,13 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use futures_util::FutureExt;
-use thalweg_broker::cluster::{AttachOrder, ControllerRequest, Image, Topic, TopicChange};
-use thalweg_broker::tiering::newest_catalog;
-use thalweg_protocol::TopicPartition;
+use thalweg_broker::cluster::{
+    AttachOrder, CatalogName, ControllerRequest, Image, Topic, TopicChange,
+};
+use thalweg_broker::tiering::{TakeOvers, VERSIONS_KEPT, newest_catalog};
+use thalweg_protocol::{PartitionIndex, TopicPartition};
 use thalweg_remote::{Objects, Part, SimFaults, SimStore, Store};
+use thalweg_storage::object::{CATALOG_FOLDER, ObjectName};
 
 use super::bucket::Bucket;
 use super::checks::Checks;
@@ -219,10 +222,11 @@ impl World {
         let image = Arc::clone(self.invariants.image());
         let is_foreign = !self.course().checks.is_owner(&image);
         let order = AttachOrder {
-            ignore_catalog: newest.is_none(),
+            ignore_catalog: newest.is_none() || self.course().checks.has_losses,
             newest,
             take_over,
             discard_local: true,
+            chosen: None,
         };
         if self.request(&ControllerRequest::AttachStore { order, validate_only: false })? {
             self.totals.note(Occurrence::Attachment, 1);
@@ -261,11 +265,39 @@ impl World {
         self.tiering.as_mut().unwrap().checks.objects.check_outcomes(&self.invariants)
     }
 
+    /// The keys of the catalogs that stay, and of the objects that take-overs have spared.
+    fn kept_after_take_overs(&self) -> BTreeSet<String> {
+        let TieringCourse { bucket, checks, .. } = self.tiering.as_ref().unwrap();
+        let Some(newest) = &checks.newest else { return BTreeSet::new() };
+        let take_overs =
+            bucket.inspect(TakeOvers::read(&bucket.store, newest.label().name)).unwrap();
+        let mut catalogs = Vec::new();
+        let mut kept = BTreeSet::new();
+        for key in bucket.store.keys() {
+            match key.split('/').collect::<Vec<_>>()[..] {
+                [CATALOG_FOLDER, name] => catalogs.extend(CatalogName::parse(name)),
+                [topic, index, name] => {
+                    let at = TopicPartition::new(
+                        topic.parse().unwrap(),
+                        PartitionIndex::new(index.parse().unwrap()),
+                    );
+                    if take_overs.spares(at, &ObjectName::parse(name).unwrap()) {
+                        kept.insert(key);
+                    }
+                }
+                _ => {}
+            }
+        }
+        let newest = catalogs.iter().rev().take(VERSIONS_KEPT);
+        let older = catalogs.iter().filter(|name| take_overs.keeps(**name));
+        kept.extend(newest.chain(older).map(|name| name.key()));
+        kept
+    }
+
     fn check_is_tidy(&self) -> CheckResult {
         let TieringCourse { bucket, checks, .. } = self.tiering.as_ref().unwrap();
         let image = self.invariants.image();
-        let mut needed =
-            BTreeSet::from_iter(checks.newest.as_ref().map(|it| it.label().name.key()));
+        let mut needed = self.kept_after_take_overs();
         for at in image.tiered_topics().flat_map(|topic| topic.partition_ids()) {
             let (head, end) = (image.tiering().head(at), self.invariants.committed(at).len());
             let saved = head.filter(|head| place_of(head.saved_end) == end);

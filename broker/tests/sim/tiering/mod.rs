@@ -12,9 +12,10 @@
 //! | A log start rises only by retention or on request. Neither it nor the remote end falls. | `checks` |
 //! | A leader has the records of the store, uses none of its offsets again, and has no earlier epoch than its objects. | `checks` |
 //! | The cluster knows the newest catalog unless it has lost metadata. Then no replica leads until the store is attached. | `checks` |
-//! | After the last fault, the newest catalog lists all records, and the store has nothing else. | `course` |
+//! | After the last fault, the newest catalog lists all records, and the store has only what the sweep must keep. | `course` |
 //!
 //! `scripted` has fixed schedules for the faults that other brokers have had, and `defects` those for the other planted defects.
+//! `ways_back` has drills, take-overs, and stores that lose objects or return to an older copy.
 
 mod bucket;
 mod checks;
@@ -25,6 +26,7 @@ mod operations;
 mod plan;
 mod script;
 mod scripted;
+mod ways_back;
 
 pub use course::TieringCourse;
 pub use operations::TierOperation;

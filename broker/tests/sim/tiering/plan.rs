@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_broker::tiering::UploadOptions;
+use thalweg_broker::tiering::{SweepOptions, UploadOptions};
 use thalweg_remote::Objects;
 use thalweg_storage::object::ObjectLimits;
 
@@ -18,6 +18,7 @@ pub type Setting = (&'static str, &'static str);
 pub struct Timing {
     pub uploads: UploadOptions,
     pub sweep_delay: Duration,
+    pub sweeps: SweepOptions,
     /// The longest time for one step of a planner. Most steps take a few milliseconds.
     pub step_ms_max: u64,
 }
@@ -31,6 +32,7 @@ impl Timing {
             limits: ObjectLimits { bytes_max: 1_000, block_bytes: 300, indexes_keys: true },
         },
         sweep_delay: Duration::from_millis(600),
+        sweeps: SweepOptions { hold: Duration::from_secs(10), listing_period: 2 },
         step_ms_max: 1,
     };
 
@@ -47,6 +49,7 @@ impl Timing {
         Self {
             uploads: UploadOptions { delay, interval, memory_bytes_max, limits },
             sweep_delay,
+            sweeps: SweepOptions { hold: 2 * sweep_delay, listing_period: 3 },
             step_ms_max: rng.choice([100, 2_000]).unwrap(),
         }
     }

@@ -1,6 +1,5 @@
 //! Fixed schedules for the faults that other brokers have had, and for a second cluster on the same store.
 
-use bytes::Bytes;
 use thalweg_broker::cluster::{ClusterReply, ControllerRequest};
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
@@ -50,7 +49,7 @@ fn lost_responses_cost_no_object_unless_defective() {
         script.save();
         script.read_from_store(A);
         script.await_sweep();
-        // Two objects, a catalog, and the deletion of a former catalog.
+        // Two objects, and their catalogs.
         assert!(script.bucket().lost_responses() >= 4, "vacuous: the store has answered");
         script.take_held();
     });
@@ -125,11 +124,6 @@ fn leader_without_store_keeps_records_unless_defective() {
     });
 }
 
-fn content(script: &Script) -> Vec<(Option<Bytes>, String)> {
-    let store = script.bucket().store;
-    store.keys().into_iter().map(|key| (store.object(&key), key)).collect()
-}
-
 #[test]
 fn drill_changes_no_object_unless_defective() {
     let changed = "has changed the store";
@@ -138,12 +132,12 @@ fn drill_changes_no_object_unless_defective() {
         let mut original = Script::tiered(Script::setup(), &TRIMMED);
         original.save();
         original.save();
-        let (before, mut drill) = (content(&original), original.second_cluster());
+        let (before, mut drill) = (original.bucket().content(), original.second_cluster());
         drill.attach(false);
         drill.await_consumer();
         drill.commit();
         drill.await_sweep();
-        assert!(content(&drill) == before, "the drill has changed the store");
+        assert!(drill.bucket().content() == before, "the drill has changed the store");
         original.save();
         original.recover();
     });
@@ -162,12 +156,12 @@ fn former_owner_yields_the_store_unless_defective() {
         former.save();
         next.bucket().take_held();
         next.await_consumer();
-        let before = content(&next);
+        let before = next.bucket().content();
         former.world.course().checks.may_be_foreign = true;
         former.run_for(WHILE);
         former.commit();
         former.await_sweep();
-        assert!(content(&former) == before, "the former owner has changed the store");
+        assert!(former.bucket().content() == before, "the former owner has changed the store");
         next.save();
         next.recover();
     });

@@ -9,6 +9,8 @@ use std::sync::Arc;
 pub(super) struct Request {
     pub(super) method: String,
     pub(super) path: String,
+    /// Whether its first line has a whole URL.
+    pub(super) is_for_proxy: bool,
     pub(super) query: BTreeMap<String, String>,
     /// The names are in lower case.
     pub(super) headers: BTreeMap<String, String>,
@@ -26,6 +28,9 @@ impl Request {
         }
         let mut words = first.split(' ');
         let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        let after_scheme = target.strip_prefix("http://");
+        let target = after_scheme.and_then(|rest| rest.get(rest.find('/')?..)).unwrap_or(target);
+        let is_for_proxy = after_scheme.is_some();
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
         let query =
@@ -35,7 +40,20 @@ impl Request {
         if stream.take(length).read_to_end(&mut body)? as u64 != length {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        Ok(Self { method: method.to_owned(), path: decode(path), query, headers, body })
+        Ok(Self {
+            method: method.to_owned(),
+            path: decode(path),
+            is_for_proxy,
+            query,
+            headers,
+            body,
+        })
+    }
+
+    pub(super) fn begins_listing_of_partition(&self) -> bool {
+        let folder = self.query.get("prefix").and_then(|prefix| prefix.rsplit('/').nth(1));
+        folder.is_some_and(|name| name.parse::<u16>().is_ok())
+            && !self.query.contains_key("continuation-token")
     }
 
     pub(super) fn header(&self, name: &str) -> Option<&str> {

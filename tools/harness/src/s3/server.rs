@@ -1,17 +1,20 @@
 //! The connections and the faults of the mock. Each connection has a thread, so the mock needs no runtime.
 
 use std::collections::BTreeMap;
-use std::io::{self, BufReader};
+use std::io::{self, BufReader, Read};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::bucket::Bucket;
+use super::bucket::{BUCKET, Bucket};
 use super::message::{Request, Response};
 
 /// The content of a credentials file for the mock.
 pub const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID=mock-id\nAWS_SECRET_ACCESS_KEY=mock-secret\n";
+
+/// The connections of a slow link take turns after this size.
+const PIECE_BYTES: usize = 16 << 10;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Fault {
@@ -27,6 +30,9 @@ pub enum Fault {
     Full,
     /// As with Object Lock and a policy: a write needs a checksum, and catalogs cannot be deleted.
     Locked,
+    /// As behind a strict network and policy: a request needs the form for a proxy and the bucket in its host name, and a
+    /// write must ask for encryption.
+    Strict,
 }
 
 /// Stops when it is dropped.
@@ -47,6 +53,10 @@ struct State {
     bucket: Bucket,
     fault: Fault,
     delay: Duration,
+    /// The bytes a second that all connections can bring together.
+    uplink: Option<u32>,
+    /// When the link has carried the bytes that were read.
+    uplink_free: Option<Instant>,
     /// By method.
     requests: BTreeMap<String, u64>,
     connections: u64,
@@ -82,7 +92,8 @@ impl S3Mock {
         self.shared.change(|state| state.delay = delay);
     }
 
-    /// The number of requests with this method, including those that met a fault. Listings count as `LIST`.
+    /// The number of requests with this method, including those that met a fault. Listings count as `LIST`, and
+    /// those of a partition's folder also as `LIST_PARTITION`, with all their pages as one. `BYTES` counts the received bytes.
     pub fn requests(&self, method: &str) -> u64 {
         self.shared.state().requests.get(method).copied().unwrap_or(0)
     }
@@ -117,7 +128,7 @@ impl Shared {
 
     fn serve(&self, mut socket: &TcpStream) -> io::Result<()> {
         socket.set_nodelay(true)?;
-        let mut reader = BufReader::new(socket);
+        let mut reader = BufReader::new(Uplink { socket, shared: self });
         loop {
             let request = Request::read(&mut reader)?;
             let has_body = request.method != "HEAD";
@@ -135,6 +146,9 @@ impl Shared {
         let mut state = self.state();
         let method = if request.query.contains_key("list-type") { "LIST" } else { &request.method };
         *state.requests.entry(method.to_owned()).or_default() += 1;
+        if request.begins_listing_of_partition() {
+            *state.requests.entry("LIST_PARTITION".to_owned()).or_default() += 1;
+        }
         let delay = state.delay;
         let (state, _) = self.changed.wait_timeout_while(state, delay, |it| !it.is_stopped).ok()?;
         let hangs = |state: &mut State| state.fault == Fault::Hang && !state.is_stopped;
@@ -153,6 +167,10 @@ impl Shared {
             Fault::Locked if request.method == "DELETE" && request.path.contains("/catalog/") => {
                 Response::error(403, "AccessDenied")
             }
+            Fault::Strict if !is_as_demanded(&request) => Response::error(403, "AccessDenied"),
+            Fault::Strict => state
+                .bucket
+                .serve(Request { path: format!("/{BUCKET}{}", request.path), ..request }),
             _ => state.bucket.serve(request),
         })
     }
@@ -160,7 +178,9 @@ impl Shared {
     fn control(&self, command: &str) -> Response {
         let delay = command.strip_prefix("delay/").and_then(|ms| ms.parse().ok());
         let set = |fault| self.change(|state| state.fault = fault);
+        let uplink = command.strip_prefix("uplink/").and_then(|rate| rate.parse().ok());
         match (command, delay) {
+            _ if uplink.is_some() => self.change(|state| state.uplink = uplink),
             (_, Some(ms)) => self.change(|state| state.delay = Duration::from_millis(ms)),
             ("fault/none", _) => set(Fault::None),
             ("fault/hang", _) => set(Fault::Hang),
@@ -171,5 +191,37 @@ impl Shared {
             _ => return Response::error(404, "NoSuchCommand"),
         }
         Response::text(200, serde_json::json!(self.state().requests).to_string())
+    }
+}
+
+fn is_as_demanded(request: &Request) -> bool {
+    let is_encrypted = request.header("x-amz-server-side-encryption-aws-kms-key-id").is_some();
+    request.is_for_proxy
+        && request.header("host").is_some_and(|host| host.starts_with(&format!("{BUCKET}.")))
+        && (request.method != "PUT" || is_encrypted)
+}
+
+/// Counts and slows the bytes that arrive.
+struct Uplink<'a> {
+    socket: &'a TcpStream,
+    shared: &'a Shared,
+}
+
+impl Read for Uplink<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length_max = self.shared.state().uplink.map_or(usize::MAX, |_| PIECE_BYTES);
+        let length = buffer.len().min(length_max);
+        let count = self.socket.read(&mut buffer[..length])?;
+        let mut state = self.shared.state();
+        *state.requests.entry("BYTES".to_owned()).or_default() += count as u64;
+        if let Some(rate) = state.uplink {
+            let now = Instant::now();
+            let time = Duration::from_secs(count as u64) / rate;
+            let free = state.uplink_free.map_or(now, |free| free.max(now)) + time;
+            state.uplink_free = Some(free);
+            drop(state);
+            thread::sleep(free - now);
+        }
+        Ok(count)
     }
 }

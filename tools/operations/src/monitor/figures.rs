@@ -78,6 +78,9 @@ pub struct Topic {
     pub log_bytes: i64,
     /// The released name of `log_bytes`.
     pub bytes: i64,
+    /// The size in the store; absent without tiering, and while it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remote_bytes: Option<u64>,
     pub records_per_second: Option<Rate>,
     pub bytes_per_second: Option<Rate>,
     pub partitions: Vec<Partition>,
@@ -117,7 +120,8 @@ impl Figures {
         seen: &BTreeMap<i32, DescribedBroker>,
         history: &History,
     ) -> Self {
-        let topics: Vec<Topic> = sample.topics.iter().map(|it| topic(it, history)).collect();
+        let topics: Vec<Topic> =
+            sample.topics.iter().map(|it| topic(it, sample, history)).collect();
         let balancer = sample.moves.as_ref().and_then(|moves| moves.balancer.as_ref());
         Self {
             cluster: sample.cluster.cluster.to_string(),
@@ -204,7 +208,7 @@ fn broker(it: &DescribedBroker, sample: &Sample, topics: &[Topic]) -> Broker {
     }
 }
 
-fn topic(it: &DescribedTopic, history: &History) -> Topic {
+fn topic(it: &DescribedTopic, sample: &Sample, history: &History) -> Topic {
     let partitions: Vec<Partition> =
         it.partitions.iter().map(|one| partition(it, one, history)).collect();
     let log_bytes = partitions.iter().map(|it| it.log_bytes.max(0)).sum();
@@ -217,6 +221,7 @@ fn topic(it: &DescribedTopic, history: &History) -> Topic {
         record_count: RecordCount::of(it),
         log_bytes,
         bytes: log_bytes,
+        remote_bytes: sample.remote_bytes.get(&it.name).copied(),
         records_per_second: sum(partitions.iter().map(|it| it.records_per_second)),
         bytes_per_second: sum(partitions.iter().map(|it| it.bytes_per_second)),
         partitions,

@@ -15,6 +15,7 @@ use super::unknown::{self, Unknown};
 use crate::clock::Started;
 use crate::failure::Failure;
 use crate::health::{self, Health};
+use crate::remote::remote_sizes;
 use crate::transactions::Holds;
 
 /// The time for the groups while a broker is silent or sick. It may be their coordinator, and must not delay the other figures.
@@ -23,7 +24,7 @@ const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 /// The time for the moves. Their progress comes from the controller, which must not delay the other figures either.
 const MOVES_MAX: Duration = Duration::from_secs(1);
 
-/// The time for open transactions and for the disks of queues, whose coordinators may be loading.
+/// The time for open transactions and for the disks of queues, whose coordinators may be loading, and for sizes in the store.
 const HOLDS_MAX: Duration = Duration::from_secs(1);
 
 /// The least pause between two checks of the cluster, each of which opens a connection to every broker.
@@ -119,12 +120,25 @@ async fn sample(
         Err(reason) => (Err(reason), Queues::default(), Vec::new()),
     };
     let at = started.elapsed();
-    let (holds, _) = tokio::join!(
-        Holds::find(&admin, groups.as_deref().unwrap_or_default(), HOLDS_MAX),
-        timeout(HOLDS_MAX, queues.find_full_disks(&admin, &cluster.brokers))
-    );
     let topics = topics?;
-    Ok(Sample { at, cluster, silent, topics, groups, groups_unknown, queues, holds, moves })
+    let (holds, _, remote_bytes) = tokio::join!(
+        Holds::find(&admin, groups.as_deref().unwrap_or_default(), HOLDS_MAX),
+        timeout(HOLDS_MAX, queues.find_full_disks(&admin, &cluster.brokers)),
+        timeout(HOLDS_MAX, Box::pin(remote_sizes(&admin, &topics)))
+    );
+    let remote_bytes = remote_bytes.unwrap_or_default();
+    Ok(Sample {
+        at,
+        cluster,
+        silent,
+        topics,
+        remote_bytes,
+        groups,
+        groups_unknown,
+        queues,
+        holds,
+        moves,
+    })
 }
 
 const fn unknown_cluster() -> ClusterDescription {

@@ -1,5 +1,6 @@
 //! The responses of all brokers at one moment.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use thalweg_client::{BrokerId, ClusterDescription, DescribedGroup, DescribedTopic, Moves};
@@ -18,6 +19,8 @@ pub struct Sample {
     /// The brokers that have not answered.
     pub silent: Vec<BrokerId>,
     pub topics: Vec<DescribedTopic>,
+    /// The size in the store of each tiered topic, as far as it is known.
+    pub remote_bytes: BTreeMap<String, u64>,
     /// The groups, or the reason why none are known: a coordinator may be loading while everything else works.
     pub groups: Result<Vec<DescribedGroup>, String>,
     /// The groups and shards that are missing, and why.

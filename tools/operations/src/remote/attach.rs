@@ -11,12 +11,14 @@ use super::tiers::offsets_of;
 use crate::clock::wall_clock;
 use crate::{Failure, values};
 
-const SCHEMAS_WARNING: &str = "this cluster has no topic _schemas, and the store has no schemas. If the records of these \
-    topics have schemas, first restore or import them: an empty registry gives their ids to other schemas";
+const SCHEMAS_WARNING: &str = "neither the store nor this cluster has schemas. If the records of these topics \
+    have schemas, restore or import them, or they cannot be decoded";
 
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches of a command")]
-pub struct AttachOptions {
+pub struct AttachOptions<'a> {
+    /// The name of the catalog to continue from; `None` for the newest.
+    pub catalog: Option<&'a str>,
     /// Whether the cluster writes to the store afterwards.
     pub take_over: bool,
     /// Whether the cluster keeps its own lists of objects, whatever the newest catalog is.
@@ -45,7 +47,40 @@ pub struct Attachment {
     /// The topics of the catalog that this cluster has deleted.
     pub skipped_topics: Vec<String>,
     pub replaced: Vec<ReplacedRecords>,
+    pub hidden: Vec<HiddenRecords>,
+    /// The number of versions of schemas that return from the store.
+    pub restored_schemas: u32,
+    /// How long nothing is deleted in the store.
+    pub hold_ms: u64,
     pub warnings: Vec<String>,
+}
+
+/// Offsets that readers will not get.
+#[derive(Clone, Debug, Serialize)]
+pub struct HiddenRecords {
+    pub topic: String,
+    pub partition: i32,
+    pub start: i64,
+    pub end: i64,
+    /// `deleted`, `expired`, `missing` or `abandoned`.
+    pub cause: String,
+}
+
+impl HiddenRecords {
+    fn in_words(&self) -> String {
+        let offsets = offsets_of(&self.topic, self.partition, self.start..self.end);
+        match self.cause.as_str() {
+            "deleted" => format!("This cluster loses {offsets}, which the catalog has deleted."),
+            "expired" => format!("Retention has passed for {offsets}."),
+            "missing" => {
+                format!("The store lacks {offsets}; only what a disk still has is stored again.")
+            }
+            "abandoned" => {
+                format!("The cluster continues without {offsets}, which the newest catalog lists.")
+            }
+            cause => format!("Readers will not get {offsets}: {cause}."),
+        }
+    }
 }
 
 /// Offsets at which records of this cluster may be lost.
@@ -57,15 +92,19 @@ pub struct ReplacedRecords {
     pub end: i64,
 }
 
-pub async fn attach(admin: &Admin, options: AttachOptions) -> Result<Attachment, Failure> {
-    let AttachOptions { take_over, ignore_catalog, discard_local, dry_run } = options;
+pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachment, Failure> {
+    let AttachOptions { catalog, take_over, ignore_catalog, discard_local, dry_run } = options;
     let how = AttachRemote::new()
         .take_over(take_over)
         .ignore_catalog(ignore_catalog)
         .discard_local(discard_local);
-    let effect =
-        if dry_run { admin.validate_attach(how).await? } else { admin.attach_remote(how).await? };
-    let lacks_schemas = !effect.created_topics.is_empty() && {
+    let effect = match (catalog, dry_run) {
+        (None, true) => admin.validate_attach(how).await?,
+        (None, false) => admin.attach_remote(how).await?,
+        (Some(name), true) => admin.validate_attach_at(how, name).await?,
+        (Some(name), false) => admin.attach_remote_at(how, name).await?,
+    };
+    let lacks_schemas = !effect.created_topics.is_empty() && effect.restored_schemas == 0 && {
         let described = admin.describe_topic_metadata(SCHEMAS_TOPIC).await;
         described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopic))
     };
@@ -75,6 +114,15 @@ pub async fn attach(admin: &Admin, options: AttachOptions) -> Result<Attachment,
         start: it.offsets.start.get(),
         end: it.offsets.end.get(),
     });
+    let hidden = effect.hidden.into_iter().map(|it| HiddenRecords {
+        topic: it.topic,
+        partition: it.partition.get(),
+        start: it.offsets.start.get(),
+        end: it.offsets.end.get(),
+        cause: it.cause,
+    });
+    let mut warnings = effect.warnings;
+    warnings.extend(lacks_schemas.then(|| SCHEMAS_WARNING.to_owned()));
     Ok(Attachment {
         dry_run,
         changed: effect.is_changed,
@@ -85,7 +133,10 @@ pub async fn attach(admin: &Admin, options: AttachOptions) -> Result<Attachment,
         created_topics: effect.created_topics,
         skipped_topics: effect.skipped_topics,
         replaced: replaced.collect(),
-        warnings: lacks_schemas.then(|| SCHEMAS_WARNING.to_owned()).into_iter().collect(),
+        hidden: hidden.collect(),
+        restored_schemas: effect.restored_schemas,
+        hold_ms: u64::try_from(effect.hold.as_millis()).unwrap_or(u64::MAX),
+        warnings,
     })
 }
 
@@ -108,15 +159,30 @@ impl Attachment {
         effects.extend(
             self.created_topics.iter().map(|it| format!("Topic {it} is created from the catalog.")),
         );
-        effects.extend(self.skipped_topics.iter().map(|it| format!("Topic {it} stays deleted.")));
+        effects.extend(
+            self.skipped_topics
+                .iter()
+                .map(|it| format!("Topic {it} stays deleted here; the store keeps its objects.")),
+        );
         effects.extend(self.replaced.iter().map(|it| {
             let offsets = offsets_of(&it.topic, it.partition, it.start..it.end);
             format!(
                 "This cluster may lose its own records at {offsets}, and its later records there."
             )
         }));
+        effects.extend(self.hidden.iter().map(HiddenRecords::in_words));
+        if self.restored_schemas > 0 {
+            let versions = values::count(self.restored_schemas, "version");
+            effects.push(format!(
+                "The schema registry gets {versions} from the store, with the same ids."
+            ));
+        }
+        if self.hold_ms > 0 {
+            let hold = values::age(Duration::from_millis(self.hold_ms));
+            effects.push(format!("Nothing that is in the store now is deleted for {hold}."));
+        }
         effects.push(String::from(if self.take_over {
-            "The cluster writes to the store, and deletes objects there. Any other cluster with this store stops its uploads."
+            "The cluster writes to the store. Any other cluster with this store stops its uploads."
         } else {
             "The cluster only reads the store, and keeps new records on its disks; --take-over makes it the owner."
         }));

@@ -8,11 +8,7 @@ use thalweg_client::{Admin, DescribedTopic, PartitionTiers, RemoteStatus, Timest
 
 use super::tiers::{is_on, is_tiered};
 use crate::clock::wall_clock;
-use crate::schemas::is_registry_topic;
 use crate::{Failure, values};
-
-const SCHEMAS_NOTE: &str = "the store has no schemas, so topic _schemas needs a backup: \
-    `thalweg backup create FOLDER --topic _schemas`";
 
 /// The store of tiered topics.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -23,6 +19,8 @@ pub struct StoreStatus {
     pub catalog: Option<StoreCatalog>,
     /// The last sweep of a broker that is running.
     pub sweep: Option<StoreSweep>,
+    /// The time for which nothing is deleted in the store any more, because of a take-over.
+    pub hold_ms: Option<u64>,
     /// The tiered topics that the user may describe.
     pub topics: Vec<TieredTopic>,
     /// Everything that needs attention, each with its remedy.
@@ -73,13 +71,8 @@ pub struct TieredTopic {
 pub async fn status(admin: &Admin) -> Result<StoreStatus, Failure> {
     let remote = admin.remote_status().await?;
     let mut topics = admin.describe_topics().await?;
-    let has_schemas = topics.iter().any(is_registry_topic);
     topics.retain(is_tiered);
-    let mut status = StoreStatus::of(&remote, &topics, wall_clock());
-    if has_schemas && !topics.is_empty() {
-        status.notes.push(SCHEMAS_NOTE.to_owned());
-    }
-    Ok(status)
+    Ok(StoreStatus::of(&remote, &topics, wall_clock()))
 }
 
 impl StoreCatalog {
@@ -104,6 +97,7 @@ impl StoreStatus {
                 missing_objects: it.missing_objects,
                 unknown_folders: it.unknown_folders,
             }),
+            hold_ms: remote.hold_end.map(|end| age_ms(now, end)).filter(|left| *left > 0),
             topics: Vec::new(),
             problems: Vec::new(),
             notes: Vec::new(),
@@ -159,6 +153,13 @@ impl StoreStatus {
             self.problems.push(format!(
                 "the store lacks {}: remove any expiry rule of the bucket; `thalweg remote verify` names the objects",
                 values::count(sweep.missing_objects, "object"),
+            ));
+        }
+        if sweep.spared_objects > 0 {
+            self.notes.push(format!(
+                "the sweep leaves {} whose records this cluster deleted before it took the store over; to free them, delete \
+                 the last catalog of the former owner",
+                values::count(sweep.spared_objects, "object"),
             ));
         }
         if sweep.unknown_folders > 0 {
@@ -230,6 +231,6 @@ fn grouped<K: Ord, V>(pairs: impl Iterator<Item = (K, V)>) -> BTreeMap<K, Vec<V>
     groups
 }
 
-fn age_ms(time: TimestampMs, now: TimestampMs) -> u64 {
+pub(super) fn age_ms(time: TimestampMs, now: TimestampMs) -> u64 {
     u64::try_from(now.get().saturating_sub(time.get())).unwrap_or(0)
 }

@@ -1,5 +1,6 @@
 //! The parts of a topic's partitions that are on the disks and in the store.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use thalweg_base::config::REMOTE_STORAGE_ENABLE;
@@ -39,6 +40,22 @@ impl Tiers {
     pub fn remote_bytes(&self, partition: PartitionIndex) -> Option<u64> {
         self.of(partition)?.remote_bytes
     }
+}
+
+/// The size in the store of each tiered topic whose leaders all tell it.
+pub async fn remote_sizes(admin: &Admin, topics: &[DescribedTopic]) -> BTreeMap<String, u64> {
+    let tiered: Vec<_> = topics.iter().filter(|topic| is_tiered(topic)).collect();
+    if tiered.is_empty() {
+        return BTreeMap::new();
+    }
+    let all = admin.describe_all_tiers().await.unwrap_or_default();
+    let size = |topic: &DescribedTopic| {
+        let first = all.partition_point(|it| it.topic < topic.name);
+        let led = all.get(first..first + topic.partitions.len())?;
+        let bytes = led.iter().map(|it| it.remote_bytes.filter(|_| it.topic == topic.name));
+        Some((topic.name.clone(), bytes.sum::<Option<u64>>()?))
+    };
+    tiered.into_iter().filter_map(size).collect()
 }
 
 pub fn is_tiered(topic: &DescribedTopic) -> bool {

@@ -4,8 +4,9 @@ use std::ops::Range;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
-use thalweg_client::{Admin, DescribedTopic, Offset, PartitionTiers};
+use thalweg_client::{Admin, AdminError, CallError, DescribedTopic, Offset, PartitionTiers};
 
+use super::catalogs::catalogs;
 use super::tiers::{is_tiered, offsets_of};
 use crate::{Failure, FailureKind, values};
 
@@ -23,6 +24,10 @@ pub struct Verification {
     pub damaged: Vec<DamagedObject>,
     /// The partitions that were not checked, because no leader has answered.
     pub unchecked: Vec<UncheckedPartition>,
+    /// The number of catalogs that were checked; `None` if the brokers are too old for that.
+    pub catalogs: Option<usize>,
+    /// The damaged catalogs and copies of the schemas, each with its remedy.
+    pub catalog_problems: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -80,7 +85,17 @@ pub async fn verify(
         all.damaged.extend(part.damaged);
     }
     all.damaged.sort_by_key(|it| (it.topic.clone(), it.partition, it.start));
-    all.ok = all.damaged.is_empty() && all.unchecked.is_empty();
+    if !topics.is_empty() {
+        match catalogs(admin).await {
+            Ok(listed) => {
+                all.catalogs = Some(listed.catalogs.len());
+                all.catalog_problems = listed.problems();
+            }
+            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    all.ok = all.damaged.is_empty() && all.unchecked.is_empty() && all.catalog_problems.is_empty();
     Ok(all)
 }
 
@@ -94,8 +109,16 @@ impl Verification {
         let mut findings: Vec<_> = damaged.collect();
         if !findings.is_empty() {
             findings.push(
-                "Put these objects back from a copy or an earlier version, and remove any expiry rule of the bucket. \
-                 Otherwise consumers must skip the offsets that the disks no longer have."
+                "The leaders store the records again that their disks still have; run this command again to see that. Put the \
+                 other objects back from a copy or an earlier version, and remove any expiry rule of the bucket. Otherwise \
+                 consumers must skip their offsets."
+                    .to_owned(),
+            );
+        }
+        findings.extend(self.catalog_problems.iter().cloned());
+        if self.catalogs.is_none() && self.partitions > 0 {
+            findings.push(
+                "the catalogs are not checked, because the brokers run an earlier release"
                     .to_owned(),
             );
         }

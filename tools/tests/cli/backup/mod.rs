@@ -14,7 +14,7 @@ mod queues;
 mod refusals;
 mod resuming;
 mod round_trip;
-mod store;
+pub mod store;
 pub mod tiered;
 
 use std::path::{Path, PathBuf};

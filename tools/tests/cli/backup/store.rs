@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tempfile::TempDir;
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, S3Mock};
 use thalweg_harness::{runtime, until_blocking};
-use thalweg_remote::{Backend, Part, Store, StoreOptions};
+use thalweg_remote::{Backend, Cause, Condition, Part, Store, StoreOptions};
 
 pub struct Bucket {
     /// Without a slash at its end.
@@ -30,7 +30,7 @@ impl Bucket {
         Self { url, endpoint, credentials, mock: Some((mock, folder)) }
     }
 
-    /// The bucket of `scripts/seaweedfs.sh`, if the test runs below that script.
+    /// The bucket of `scripts/seaweedfs.sh` or `scripts/real-stores.sh`, if the test runs below such a script.
     pub fn of_script() -> Option<Self> {
         let variable = |name| std::env::var(format!("THALWEG_TEST_S3_{name}")).ok();
         let url = variable("URL")?;
@@ -62,22 +62,41 @@ impl Bucket {
         ]
     }
 
-    /// All objects below a prefix, by their keys without it.
-    pub fn objects(&self, prefix: &str) -> BTreeMap<String, Bytes> {
+    fn open(&self, prefix: &str) -> Backend {
         let options = StoreOptions {
             url: format!("{}/{prefix}", self.url),
             endpoint: Some(self.endpoint.clone()),
             credentials_file: Some(self.credentials.clone()),
             ..StoreOptions::default()
         };
-        let store = Backend::open(&options).unwrap();
+        Backend::open(&options).unwrap()
+    }
+
+    /// Writes or deletes an object below a prefix.
+    pub fn set_object(&self, prefix: &str, key: &str, bytes: Option<Bytes>) {
+        let store = self.open(prefix);
+        runtime().block_on(async {
+            match bytes {
+                Some(bytes) => drop(store.put(key, bytes, Condition::Always).await.unwrap()),
+                None => store.delete(key).await.unwrap(),
+            }
+        });
+    }
+
+    /// All objects below a prefix, by their keys without it.
+    pub fn objects(&self, prefix: &str) -> BTreeMap<String, Bytes> {
+        let store = self.open(prefix);
         runtime().block_on(async {
             let (mut objects, mut folders) = (BTreeMap::new(), vec![String::new()]);
             while let Some(folder) = folders.pop() {
                 let listing = store.list(folder.trim_end_matches('/')).await.unwrap();
                 folders.extend(listing.folders.iter().map(|name| format!("{folder}{name}/")));
                 for key in listing.objects.iter().map(|it| format!("{folder}{}", it.name)) {
-                    objects.insert(key.clone(), store.get(&key, Part::All).await.unwrap().bytes);
+                    match store.get(&key, Part::All).await {
+                        // A sweep may run.
+                        Err(error) if error.cause == Cause::Missing => {}
+                        content => drop(objects.insert(key, content.unwrap().bytes)),
+                    }
                 }
             }
             objects

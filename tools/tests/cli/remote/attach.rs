@@ -20,7 +20,7 @@ fn second_cluster_takes_over_only_when_told() {
 
     let catalogs = children(&site.path("store/catalog"));
     run(&second, "remote attach --take-over")
-        .failed(2, &["Topic history is created", "has no topic _schemas", "--yes"]);
+        .failed(2, &["Topic history is created", "nor this cluster has schemas", "--yes"]);
     let plan = json(&second, "remote attach --take-over --dry-run");
     assert_eq!(plan["created_topics"], json!(["history"]));
     assert_eq!(json(&second, "topic list"), json!([]));
@@ -30,17 +30,13 @@ fn second_cluster_takes_over_only_when_told() {
     store(&second, "two");
     assert_eq!(run(&second, "consume history").good().stdout, "one\ntwo\n");
 
-    let notes = || json(&second, "remote status")["notes"].to_string();
-    assert!(!notes().contains("_schemas"));
-    second.run_with(&["schema", "add", "a", "-", "--format", "avro"], br#""int""#).good();
-    assert!(notes().contains("_schemas needs a backup"));
-
     await_status(&original, "unknown-catalog");
     await_status(&original, "give each cluster its own prefix");
     produce(&original, "only on the disk");
     run(&original, "remote attach --yes")
         .failed(1, &["history:0 from offset 0", "--ignore-catalog"]);
-    check_fields("remote attach", &json(&original, "remote attach --discard-local --dry-run"), &[]);
+    let plan = json(&original, "remote attach --discard-local --dry-run");
+    check_fields("remote attach", &plan, &["cause"]);
     let warning = "may lose its own records at offsets 0 to 1 of history:0";
     run(&original, "remote attach --discard-local").failed(2, &[warning]);
     let kept = json(&original, "remote attach --ignore-catalog --dry-run");

@@ -5,7 +5,7 @@ use std::fs;
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, Fault, S3Mock};
 use thalweg_harness::{Broker, thalweg, until_blocking};
 
-use super::{CREATE, Site, await_status, json, produce, run, store};
+use super::{CREATE, Site, await_status, await_warning, produce, run, store};
 
 fn on_bucket(site: &Site, mock: &S3Mock) -> Broker {
     let keys = site.path("keys");
@@ -58,9 +58,7 @@ fn unmounted_folder_is_named_until_it_returns() {
     fs::rename(site.path("store"), site.path("unmounted")).unwrap();
     await_status(&broker, "mount");
     run(&broker, "remote verify").failed(1, &["mount"]);
-    until_blocking("the check warns", || {
-        json(&broker, "cluster check")["warnings"][0]["code"] == "store-unusable"
-    });
+    await_warning(&broker, "store-unusable");
     fs::rename(site.path("unmounted"), site.path("store")).unwrap();
     store(&broker, "two");
 }
@@ -75,6 +73,7 @@ fn full_or_denying_bucket_is_explained() {
     mock.set_fault(Fault::Full);
     produce(&broker, "two");
     await_status(&broker, "the store is full");
+    await_warning(&broker, "uploads-fail");
     mock.set_fault(Fault::Deny);
     await_status(&broker, "check the credentials");
     run(&broker, "remote verify").failed(1, &["access is denied"]);
@@ -92,12 +91,35 @@ fn locked_bucket_takes_uploads_and_is_swept() {
         mock.keys().iter().filter(|key| key.contains("catalog/") == in_catalog).count()
     };
     // The sweep deletes eight objects at once, and begins with the catalogs.
-    while count(true) <= 9 {
+    while count(true) <= 13 {
         store(&broker, "one");
     }
     await_status(&broker, "the last sweep is incomplete: cannot delete /catalog/");
+    await_warning(&broker, "sweep-fails");
     run(&broker, "topic delete history --yes").good();
     until_blocking("the objects are swept", || count(false) == 0);
+}
+
+#[test]
+#[ignore = "slow: waits for sweeps"]
+fn sweeps_delete_expired_objects_without_listings() {
+    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let broker = on_bucket(&site, &mock);
+    run(&broker, CREATE).good();
+    for _ in 0..6 {
+        store(&broker, "one");
+    }
+    let sweeps = || broker.metrics().sum("thalweg_tiering_sweeps_total", "");
+    let objects = || mock.keys().iter().filter(|key| !key.contains("catalog/")).count();
+    let before = sweeps();
+    until_blocking("two sweeps have passed", || sweeps() > before + 2.0);
+    let (before, listings) = (sweeps(), mock.requests("LIST_PARTITION"));
+    for end in 1..=4 {
+        run(&broker, &format!("topic delete-records history --before {end} --yes")).good();
+        until_blocking("the object is swept", || objects() == 6 - end);
+    }
+    let listings = f64::from(u32::try_from(mock.requests("LIST_PARTITION") - listings).unwrap());
+    assert!(listings <= 1.0 + (sweeps() - before) / 24.0, "{listings} listings");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use thalweg_harness::until_blocking;
 
 use super::{CREATE, Site, await_status, check_fields, json, produce, run, store};
 use crate::web::http::Http;
@@ -39,6 +40,16 @@ fn commands_http_and_console_show_the_tiers() {
     assert!(http.get("/topics/history?tab=partitions").good().text().contains("Remote end"));
     assert!(!http.get("/topics/plain?tab=partitions").good().text().contains("Remote end"));
 
+    until_blocking("the console has both sizes", || {
+        let page = http.get("/topics").good().text();
+        (page.contains(" in the store") && !page.contains("– in the store"))
+            .then_some(())
+            .ok_or(page)
+    });
+    let top = json(&broker, "top --once --interval 100ms");
+    let topic = top["topics"].as_array().unwrap().iter().find(|it| it["topic"] == "history");
+    assert_eq!(topic.unwrap()["remote_bytes"], partition["remote_bytes"]);
+
     run(&broker, "topic alter history --config remote.log.copy.disable=true").good();
     produce(&broker, "two");
     await_status(&broker, "note: topic history uploads nothing");
@@ -51,11 +62,17 @@ fn commands_http_and_console_show_the_tiers() {
 #[test]
 fn verify_finds_damaged_and_missing_objects() {
     let site = Site::new();
-    let broker = site.broker("data");
-    run(&broker, CREATE).good();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    let broker = site.broker_with("data", &[&url, "storage.retention_check_interval_ms=100ms"]);
+    run(&broker, &format!("{CREATE} --config local.retention.ms=1")).good();
     for line in ["needle", "two", "three"] {
         store(&broker, line);
     }
+    // Otherwise the leader would store the objects again.
+    until_blocking("the records leave the disk", || {
+        json(&broker, "topic describe history")["partitions"][0]["local_start"] == 3
+    });
+    check_fields("remote catalogs", &json(&broker, "remote catalogs"), &[]);
     let intact = json(&broker, "remote verify --records");
     assert_eq!((&intact["ok"], &intact["objects"]), (&json!(true), &json!(3)));
 

@@ -5,6 +5,7 @@ mod attach;
 mod bad_stores;
 mod inspect;
 mod refusals;
+mod ways_back;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -86,6 +87,19 @@ fn await_status(broker: &Broker, text: &str) {
     until_blocking(&format!("the status has {text:?}"), || {
         let status = run(broker, "remote status").good().stdout;
         status.contains(text).then_some(()).ok_or(status)
+    });
+}
+
+fn await_warning(broker: &Broker, code: &str) {
+    until_blocking(&format!("the check has the warning {code}"), || {
+        let warnings = json(broker, "cluster check")["warnings"].take();
+        warnings
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|it| it["code"] == code)
+            .then_some(())
+            .ok_or(warnings)
     });
 }
 

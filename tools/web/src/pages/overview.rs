@@ -105,7 +105,7 @@ fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
     ui::stats(&[
         ("Records/s", ui::rate(records)),
         ("Throughput", ui::byte_rate(bytes)),
-        ("Stored", ui::size(topics.iter().map(|it| it.log_bytes).sum())),
+        ("Stored", ui::sizes(topics)),
         ("Topics", grouped(topics.len())),
         ("Partitions", grouped(topics.iter().map(|it| it.partitions.len()).sum::<usize>())),
         ("Groups", grouped(figures.groups.len())),
@@ -156,7 +156,7 @@ fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
                         }
                     }
                     td.num { (ui::rate(it.records_per_second)) }
-                    td.num.wide { (ui::size(it.log_bytes)) }
+                    td.num.wide { (ui::sizes(&[it])) }
                 }
             } }
         } }

@@ -62,7 +62,9 @@ impl Sort {
             }
             Self::Bytes => topics.sort_by_key(|it| Reverse(it.bytes_per_second)),
             Self::Records => topics.sort_by_key(|it| Reverse(it.records)),
-            Self::Size => topics.sort_by_key(|it| Reverse(it.log_bytes)),
+            Self::Size => topics.sort_by_key(|it| {
+                Reverse(it.log_bytes.max(it.remote_bytes.map_or(0, u64::cast_signed)))
+            }),
         }
     }
 }
@@ -98,7 +100,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
         span.dim {
             (count(topics.len(), "topic")) " · "
             (count(topics.iter().map(|it| it.partitions.len()).sum::<usize>(), "partition")) " · "
-            (ui::size(topics.iter().map(|it| it.log_bytes).sum()))
+            (ui::sizes(&topics))
         }
     };
     let actions = html! {
@@ -144,7 +146,7 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, topics: &[&Topic]) -> Markup {
                     td.num.wide title=(it.record_count) {
                         @if it.record_count.is_upper_bound() { "≤ " } (grouped(it.records))
                     }
-                    td.num.wide { (ui::size(it.log_bytes)) }
+                    td.num.wide { (ui::sizes(&[it])) }
                 }
             } }
         } }

@@ -150,8 +150,7 @@ fn attached_store_tells_whether_a_topic_is_a_mirror() {
         let order = AttachOrder {
             newest: Some((name, catalog.encode())),
             take_over: true,
-            ignore_catalog: false,
-            discard_local: false,
+            ..AttachOrder::default()
         };
         cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
         assert_eq!(cluster.mirror_state(), state);

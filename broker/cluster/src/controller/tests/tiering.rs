@@ -16,7 +16,7 @@ use crate::metadata::entry_id::EntryId;
 use crate::metadata::record::Record;
 use crate::{
     AttachOrder, Catalog, CatalogName, Configs, ControllerRequest, ControllerResponse, Extension,
-    KnownCatalog, StartRaise,
+    KnownCatalog, METADATA_VERSION, StartRaise,
 };
 
 fn tiered() -> Cluster {
@@ -55,8 +55,15 @@ impl Cluster {
     fn extend_head(&mut self, last: ObjectRef) -> bool {
         let ObjectName { first, epoch: leader_epoch, .. } = last.name;
         let (partition, newest) = (at(0), last.last_append);
-        let extensions =
-            vec![Extension { partition, leader_epoch, first, last, newest, bytes: 800 }];
+        let extensions = vec![Extension {
+            partition,
+            leader_epoch,
+            first,
+            last,
+            newest,
+            bytes: 800,
+            pending_markers: Vec::new(),
+        }];
         self.accepts_change(&ControllerRequest::ExtendHeads { extensions })
     }
 
@@ -136,8 +143,7 @@ fn recovered_cluster_continues_the_catalog() {
     assert_eq!(cluster.partition(0).leader.get(), -1, "a leader does not know the store");
     let epoch = cluster.partition(0).leader_epoch.get();
     let newest = Some((name, catalog.encode()));
-    let order =
-        AttachOrder { newest, take_over: true, ignore_catalog: false, discard_local: false };
+    let order = AttachOrder { newest, take_over: true, ..AttachOrder::default() };
     cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
     assert_eq!(cluster.head().remote_end.get(), 10, "objects are forgotten");
     assert!(cluster.partition(0).leader_epoch.get() > epoch + 100, "epochs are used again");
@@ -164,8 +170,7 @@ fn removal_of_lost_brokers_still_awaits_the_store() {
     cluster.unfence(2, &[report(0, 5)]);
     assert_eq!(cluster.partition(0).leader.get(), -1, "a leader does not know the store");
     let newest = Some((catalog.label().name, catalog.encode()));
-    let order =
-        AttachOrder { newest, take_over: false, ignore_catalog: false, discard_local: false };
+    let order = AttachOrder { newest, ..AttachOrder::default() };
     cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
     cluster.unfence(2, &[report(0, 5)]);
     assert_eq!(cluster.partition(0).leader, id(2));
@@ -179,7 +184,7 @@ fn take_over(cluster: &mut Cluster, newest: Option<&Catalog>) -> u64 {
         newest,
         take_over: true,
         ignore_catalog: name.is_none(),
-        discard_local: false,
+        ..AttachOrder::default()
     };
     cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
     cluster.image.tiering().next_catalog(name).unwrap()
@@ -247,8 +252,7 @@ fn catalog_replaces_records_of_a_leader_only_on_request() {
         let (catalog, _) = other.take_catalog(1);
         let mut attach = |discard_local| {
             let newest = Some((catalog.label().name, catalog.encode()));
-            let order =
-                AttachOrder { newest, take_over: false, ignore_catalog: false, discard_local };
+            let order = AttachOrder { newest, discard_local, ..AttachOrder::default() };
             cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false })
         };
         let refusal = attach(false).unwrap_err().to_string();
@@ -273,6 +277,63 @@ fn repeated_take_over_outnumbers_its_own_late_catalog() {
     let late = take_over(&mut cluster, Some(&foreign));
     cluster.begin_catalog(late);
     assert!(take_over(&mut cluster, Some(&foreign)) > late);
+}
+
+#[test]
+fn check_ends_only_the_suspicion_that_it_began_with() {
+    let mut cluster = tiered();
+    cluster.extend_head(ObjectRef::sample(0, 10, 0));
+    let mut suspect = |reads_records| {
+        let partitions = vec![at(0)];
+        cluster.submit(&ControllerRequest::SuspectObjects { partitions, reads_records }).unwrap();
+        cluster.head().suspicion.unwrap()
+    };
+    let (first, second) = (suspect(true), suspect(false));
+    assert!(second.reads_records, "a later report makes the check less thorough");
+    for (suspicion, remains) in [(first, Some(second)), (second, None)] {
+        let checked = vec![(at(0), suspicion)];
+        cluster.submit(&ControllerRequest::ClearSuspicions { checked }).unwrap();
+        assert_eq!(cluster.head().suspicion, remains);
+    }
+}
+
+#[test]
+fn new_cluster_ignores_a_catalog_only_on_request() {
+    let (catalog, _) = tiered().take_catalog(1);
+    let newest = Some((catalog.label().name, catalog.encode().slice(1..)));
+    let mut cluster = Cluster::of(3);
+    let mut attach = |discard_local| {
+        let order = AttachOrder {
+            newest: newest.clone(),
+            take_over: true,
+            ignore_catalog: true,
+            discard_local,
+            chosen: None,
+        };
+        cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false })
+    };
+    assert!(attach(false).unwrap_err().to_string().contains("--catalog"));
+    attach(true).unwrap();
+}
+
+#[test]
+fn chosen_catalog_replaces_a_damaged_catalog() {
+    let mut original = tiered();
+    original.extend_head(ObjectRef::sample(0, 10, 0));
+    let older = original.begin_catalog(1);
+    let newest = original.begin_catalog(2);
+    let name = newest.label().name;
+    let mut cluster = Cluster::of(3);
+    cluster.rules.has_store = true;
+    let order = AttachOrder {
+        newest: Some((name, newest.encode().slice(1..))),
+        chosen: Some((older.label().name, older.encode())),
+        take_over: true,
+        ..AttachOrder::default()
+    };
+    cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
+    assert_eq!(cluster.head().remote_end.get(), 10);
+    assert!(cluster.image.tiering().next_catalog(Some(name)).unwrap() > name.number);
 }
 
 #[test]
@@ -328,21 +389,24 @@ fn defect_in_attaching() {
 }
 
 #[test]
-fn catalog_of_metadata_version_5_is_read() {
+fn catalogs_of_all_metadata_versions_are_read() {
     let mut cluster = tiered();
     cluster.extend_head(ObjectRef::sample(0, 10, 0));
     cluster.raise_start(0, 3);
     let catalog = cluster.begin_catalog(1);
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/golden/catalog-5.bin");
-    if std::env::var_os("BLESS").is_some() && !std::fs::exists(path).unwrap() {
-        std::fs::write(path, catalog.encode()).unwrap();
+    for version in 5..=METADATA_VERSION {
+        let path = format!("{}/../tests/golden/catalog-{version}.bin", env!("CARGO_MANIFEST_DIR"));
+        if std::env::var_os("BLESS").is_some() && !std::fs::exists(&path).unwrap() {
+            std::fs::write(&path, catalog.encode()).unwrap();
+        }
+        let read =
+            Catalog::decode(catalog.label().name, &std::fs::read(path).unwrap().into()).unwrap();
+        assert_eq!(read.image().tiering().head(at(0)), catalog.image().tiering().head(at(0)));
+        assert_eq!(
+            (read.label(), read.leader_epoch(at(0))),
+            (catalog.label(), Some(LeaderEpoch::FIRST))
+        );
     }
-    let read = Catalog::decode(catalog.label().name, &std::fs::read(path).unwrap().into()).unwrap();
-    assert_eq!(read.image().tiering().head(at(0)), catalog.image().tiering().head(at(0)));
-    assert_eq!(
-        (read.label(), read.leader_epoch(at(0))),
-        (catalog.label(), Some(LeaderEpoch::FIRST))
-    );
 }
 
 #[test]

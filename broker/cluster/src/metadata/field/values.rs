@@ -7,10 +7,11 @@ use bytes::Bytes;
 use thalweg_protocol::access::{
     Acl, AclFilter, Quota, QuotaEntity, QuotaKey, QuotaValue, ScramCredential, ScramHash, Secret,
 };
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
-    TimestampMs, TopicId, TopicName, TopicPartition, native,
+    ProducerPair, TimestampMs, TopicId, TopicName, TopicPartition, native,
 };
 
 use super::Field;
@@ -36,7 +37,7 @@ macro_rules! as_on_the_wire {
 }
 as_on_the_wire! {
     bool, i16, i32, i64, u16, u32, u64, BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex,
-    ProducerId, TimestampMs, TopicId, TopicPartition,
+    ProducerId, ProducerPair, Marker, TimestampMs, TopicId, TopicPartition,
     Acl, AclFilter, Quota, QuotaEntity, QuotaKey, QuotaValue, ScramCredential, ScramHash, Secret,
 }
 

@@ -5,7 +5,8 @@
 //! followed by the other five. `tests/golden/metadata/2` has both with format 2, followed by the entries of
 //! [`later_kinds`]; in `tests/golden/metadata/3`, those of [`quorum_kinds`] follow, with metadata version 3. In
 //! `tests/golden/metadata/4` those of [`operations_kinds`] follow, and the snapshot includes all entries.
-//! `tests/golden/metadata/5` adds those of [`defaults_kinds`] in the same way.
+//! `tests/golden/metadata/5` adds those of [`defaults_kinds`] in the same way, and `6` those of
+//! [`witnesses_kinds`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,7 +22,7 @@ use thalweg_storage::fs::OsFileSystem;
 
 use super::sample::{
     BROKER, defaults_kinds, directory, every_kind, later_kinds, open_at, operations_kinds, propose,
-    quorum_kinds,
+    quorum_kinds, witnesses_kinds,
 };
 
 const ENTRIES_BEFORE_SNAPSHOT: usize = 7;
@@ -148,10 +149,11 @@ fn format_2_opens_and_is_written() {
 
 /// `BLESS=1` updates the files. Use it only until a release has written this version.
 #[test]
-fn versions_4_and_5_open_and_are_written() {
+fn versions_from_4_on_open_and_are_written() {
     let version_4 = [every_kind(), later_kinds(), quorum_kinds(), operations_kinds()].concat();
     let version_5 = [version_4.clone(), defaults_kinds()].concat();
-    for (version, entries) in [(4, version_4), (5, version_5)] {
+    let version_6 = [version_5.clone(), witnesses_kinds()].concat();
+    for (version, entries) in [(4, version_4), (5, version_5), (6, version_6)] {
         let temp = tempfile::tempdir().unwrap();
         write(temp.path(), &entries, false);
         check_golden(temp.path(), &format!("{version}/log"), &entries);

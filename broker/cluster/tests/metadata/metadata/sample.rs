@@ -21,14 +21,15 @@ use thalweg_protocol::access::{
     Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
     ScramCredential, ScramHash,
 };
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{
-    BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
-    TimestampMs, TopicId, TopicName, TopicPartition,
+    BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex,
+    ProducerEpoch, ProducerId, ProducerPair, TimestampMs, TopicId, TopicName, TopicPartition,
 };
-use thalweg_storage::Head;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
-use thalweg_storage::object::{ObjectName, ObjectRef};
+use thalweg_storage::object::{ObjectName, ObjectRef, PendingMarker};
+use thalweg_storage::{Head, Suspicion};
 
 pub(crate) fn folder() -> PathBuf {
     PathBuf::from("/data/metadata")
@@ -334,13 +335,28 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
             ProducerIdsGranted { user: "billing".to_owned(), first, end }.into(),
             GroupConfigChanged { group: "mail".to_owned(), changes: changes.into() }.into(),
             TopicConfigChanged { topic: topic_id(0xa4), changes: tiered.into() }.into(),
-            HeadsChanged { heads: heads() }.into(),
+            HeadsChanged { heads: heads(), pending_markers: Vec::new() }.into(),
             StoreClaimChanged { claim: StoreClaim { take_over: Some(7), ..StoreClaim::default() } }
                 .into(),
             CatalogBegun { catalog: KnownCatalog { name, time: TimestampMs::new(5) } }.into(),
             CatalogWritten { name }.into(),
             StoreProblemChanged { broker: BROKER, problem: Some(StoreProblem::Failing) }.into(),
         ],
+    ]
+}
+
+/// Entries to follow [`defaults_kinds`], with the records that version 6 changes.
+pub(crate) fn witnesses_kinds() -> Vec<Vec<Record>> {
+    let (at, head) = heads()[0];
+    let suspicion = Some(Suspicion { number: 15, reads_records: true });
+    let heads = vec![(at, head.map(|head| Head { suspicion, ..head }))];
+    let pair = ProducerPair { id: ProducerId::new(16), epoch: ProducerEpoch::new(17) };
+    let pending_markers = vec![(at, vec![PendingMarker { pair, marker: Marker::Abort }])];
+    let schemas_stored = Some(CatalogName { number: 18, random: 19 });
+    let claim = StoreClaim { schemas_stored, attachments: 20, ..StoreClaim::default() };
+    vec![
+        vec![MetadataVersionRaised { version: 6 }.into()],
+        vec![HeadsChanged { heads, pending_markers }.into(), StoreClaimChanged { claim }.into()],
     ]
 }
 
@@ -365,6 +381,7 @@ fn heads() -> Vec<(TopicPartition, Option<Head>)> {
         uploaded_bytes: 6_400,
         begun_end: Offset::new(60),
         saved_end: Offset::new(50),
+        suspicion: None,
     };
     vec![(at(0), Some(head)), (at(1), Some(Head::at(Offset::new(9)))), (at(1), None)]
 }

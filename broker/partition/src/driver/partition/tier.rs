@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering;
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
-use thalweg_storage::object::BlockRead;
-use thalweg_storage::{Head, ReadError};
+use thalweg_storage::object::{BlockRead, PendingMarker};
+use thalweg_storage::{Head, Log, ReadError};
 
 use super::Partition;
 use crate::error::PartitionError;
@@ -89,6 +89,27 @@ impl Partition {
         }
     }
 
+    /// Sets the pending markers of the head. Call it with [`set_head`](Self::set_head) before [`lead`](Self::lead).
+    pub fn set_pending_markers(&self, markers: &[PendingMarker]) {
+        *self.pending_markers.locked() = markers.to_vec();
+    }
+
+    /// Gives the log of a new leader the outcomes that the store shows. After an error the replica must not lead.
+    pub(crate) fn end_stored_transactions(
+        &self,
+        head: &Head,
+        epoch: LeaderEpoch,
+        log: &mut Log,
+    ) -> Result<(), PartitionError> {
+        let pending = self.pending_markers.locked().clone();
+        let now = self.directory.flusher().stamp();
+        let appended = log.append_pending_markers(&pending, head.remote_end, epoch, now);
+        if let transactions @ 1.. = appended.map_err(|error| self.append_failed(error))? {
+            tracing::info!(partition = %self, transactions, "wrote the markers of the store's last transactions again");
+        }
+        Ok(())
+    }
+
     /// The first offset that clients can read. The records below the
     /// [local start](thalweg_storage::LogReader::local_start) are only in the store.
     pub fn log_start(&self) -> Offset {
@@ -121,7 +142,8 @@ impl Partition {
             return DeletionBounds { deleted_end: Offset::ZERO, retention_end: high_watermark };
         }
         let head = self.head().unwrap_or(Head::at(Offset::ZERO));
-        let mut saved_end = head.saved_end;
+        // The disks may have the last copy of objects that the store lacks.
+        let mut saved_end = if head.suspicion.is_some() { Offset::ZERO } else { head.saved_end };
         if planted(Defect::TrimUnsaved) {
             saved_end = head.remote_end;
         }

@@ -61,7 +61,9 @@ fn merged_segment_that_returns_costs_no_record() {
 #[test]
 fn backup_over_the_folder_brings_no_record_back() {
     let (mut it, backup) = compacted();
-    backup.keys().for_each(|path| put_back(&it, &backup, path));
+    for path in backup.keys() {
+        put_back(&it, &backup, path);
+    }
     assert_eq!(it.reopen(LOG_END).outdated_segments, [0, 2, 4].map(offset));
     assert!(it.disk.exists(&it.path(0, FileKind::TruncatedTail)));
     // The second start has no mark any more.

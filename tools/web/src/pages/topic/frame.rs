@@ -36,7 +36,7 @@ pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Markup) -
             (ui::topic_health(it, viewer.snapshot.problem_of(topic))) (ui::topic_marks(it))
             span.dim {
                 (values::count(it.partitions.len(), "partition")) " · "
-                (it.record_count) " · " (ui::size(it.log_bytes)) " · "
+                (it.record_count) " · " (ui::sizes(&[it])) " · "
                 (ui::rate(it.records_per_second)) " records/s"
             }
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use maud::{Markup, html};
-use thalweg_operations::monitor::Rate;
+use thalweg_operations::monitor::{Rate, Topic};
 use thalweg_operations::values::{self, is_invisible};
 
 /// Stands for a figure that is not known.
@@ -54,6 +54,17 @@ pub(crate) fn number(number: Option<i64>) -> String {
 
 pub(crate) fn size(bytes: i64) -> String {
     or_unknown(u64::try_from(bytes).ok().map(values::size))
+}
+
+/// The size of topics. With tiering, the disks have only a part of the records.
+pub(crate) fn sizes(topics: &[&Topic]) -> String {
+    let on_disk = size(topics.iter().map(|it| it.log_bytes).sum());
+    let tiered: Vec<_> = topics.iter().filter(|it| it.is_tiered).collect();
+    if tiered.is_empty() {
+        return on_disk;
+    }
+    let stored: Option<u64> = tiered.iter().map(|it| it.remote_bytes).sum();
+    format!("{on_disk} on disk, {} in the store", or_unknown(stored.map(values::size)))
 }
 
 pub(crate) fn age(ms: Option<i64>) -> String {

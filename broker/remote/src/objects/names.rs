@@ -1,0 +1,67 @@
+//! Finds objects by their names, where a list is missing or begins too late.
+//!
+//! The store also has objects that were never committed. They have committed records, too, unless
+//! an unclean election or an attachment has replaced those records. So a name counts only if no
+//! later leader has an object at its offsets, and across an attachment only if it fits exactly.
+
+use thalweg_protocol::mirror::EPOCHS_SKIPPED;
+use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_storage::object::{FOOTER_BYTES, ObjectName, Trailer, partition_folder};
+
+use crate::store::{Cause, Part, Store, StoreError};
+
+/// The names in the folder of a partition, in the order of their offsets.
+pub async fn object_names(
+    store: &dyn Store,
+    partition: TopicPartition,
+) -> Result<Vec<ObjectName>, StoreError> {
+    let listing = store.list(&partition_folder(partition)).await?;
+    Ok(listing.objects.iter().filter_map(|listed| ObjectName::parse(&listed.name)).collect())
+}
+
+/// The last intact object before `successor`. The offsets between the two have no intact object.
+pub(super) async fn predecessor(
+    store: &dyn Store,
+    partition: TopicPartition,
+    successor: ObjectName,
+) -> Result<Option<Trailer>, StoreError> {
+    let mut names = object_names(store, partition).await?;
+    names.retain(|name| name.epoch <= successor.epoch);
+    names.sort_by_key(|name| (name.end, name.epoch));
+    for name in names.iter().rev().filter(|name| may_precede(name, &successor)) {
+        let replaces = |other: &ObjectName| other.epoch > name.epoch && overlap(other, name);
+        if !names.iter().any(replaces)
+            && let Some(trailer) = trailer_by_name(store, partition, *name).await?
+        {
+            return Ok(Some(trailer));
+        }
+    }
+    Ok(None)
+}
+
+fn may_precede(name: &ObjectName, successor: &ObjectName) -> bool {
+    let is_same_owner = successor.epoch.get() - name.epoch.get() < EPOCHS_SKIPPED;
+    name.end == successor.first || (name.end < successor.first && is_same_owner)
+}
+
+fn overlap(one: &ObjectName, other: &ObjectName) -> bool {
+    Offset::max(one.first, other.first) < Offset::min(one.end, other.end)
+}
+
+/// Loads a trailer whose size is unknown; `None` if the object is missing or damaged.
+pub(super) async fn trailer_by_name(
+    store: &dyn Store,
+    partition: TopicPartition,
+    name: ObjectName,
+) -> Result<Option<Trailer>, StoreError> {
+    let key = name.key(partition);
+    let footer = match store.get(&key, Part::Suffix(FOOTER_BYTES as u64)).await {
+        Err(error) if error.cause == Cause::Missing => return Ok(None),
+        footer => footer?,
+    };
+    let Ok(length) = Trailer::length(&footer.bytes) else { return Ok(None) };
+    let length = u64::from(length).min(footer.object_bytes);
+    let trailer = Trailer::decode(&store.get(&key, Part::Suffix(length)).await?.bytes).ok();
+    let expected = (partition, name, footer.object_bytes);
+    Ok(trailer.filter(|it| (it.partition, it.object.name, it.object.bytes) == expected))
+}

@@ -1,0 +1,60 @@
+//! Reads the catalogs in the store, for a short time. The client continues with further requests.
+
+use thalweg_protocol::native::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};
+use thalweg_remote::{Store, StoreError};
+use thalweg_storage::object::CATALOG_FOLDER;
+use tokio::time::Instant;
+
+use super::store::{catalog_name, in_time, objects, step_end, store_failed};
+use crate::api::native_fields::count;
+use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
+use crate::cluster::CatalogName;
+use crate::tiering::{StoredSchemas, names_in, read_catalog, schemas_key};
+
+impl Call for ListCatalogsRequest {
+    type Response = ListCatalogsResponse;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.whole(Operation::Alter, Resource::Cluster)
+    }
+
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        let timeout = context.timeout;
+        Started::pending(in_time(timeout, async move {
+            let before = self.before.as_deref().map(catalog_name).transpose()?;
+            let store = &**objects(&services)?.store();
+            list(store, before, step_end(timeout)).await.map_err(|error| store_failed(&error))
+        }))
+    }
+}
+
+async fn list(
+    store: &dyn Store,
+    before: Option<CatalogName>,
+    deadline: Instant,
+) -> Result<ListCatalogsResponse, StoreError> {
+    let mut response =
+        ListCatalogsResponse { catalogs: Vec::new(), next: None, damaged_schemas: Vec::new() };
+    if before.is_none() {
+        let damaged = StoredSchemas::read(store).await?.damaged.into_iter();
+        response.damaged_schemas = damaged.map(|(name, _)| schemas_key(name)).collect();
+    }
+    let mut names = names_in(store, CATALOG_FOLDER).await?;
+    names.retain(|name| before.is_none_or(|before| *name < before));
+    while let Some(name) = names.pop() {
+        // A sweep may have deleted it meanwhile.
+        let Some(read) = read_catalog(store, name).await? else { continue };
+        let intact = read.as_ref().ok();
+        response.catalogs.push(ListedCatalog {
+            name: name.to_string(),
+            time: intact.map(|catalog| catalog.label().time),
+            topics: intact.map_or(0, |catalog| count(catalog.image().tiered_topics().count())),
+            problem: read.err().map(|error| error.to_string()),
+        });
+        if Instant::now() >= deadline && !names.is_empty() {
+            response.next = Some(name.to_string());
+            break;
+        }
+    }
+    Ok(response)
+}

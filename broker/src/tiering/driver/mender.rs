@@ -1,0 +1,89 @@
+//! Checks the objects of suspected partitions, one partition at a time, and stores missing objects again.
+
+use std::sync::Arc;
+
+use thalweg_foundation::MutexExt;
+use thalweg_remote::Objects;
+use tokio::sync::watch;
+
+use super::options::TieringOptions;
+use super::survey::next_survey;
+use crate::base::run_blocking;
+use crate::cluster::{ControllerRequest, Ownership, StoreProblem};
+use crate::tiering::catalogs::find_ownership;
+use crate::tiering::led::Led;
+use crate::tiering::mending::Mending;
+use crate::tiering::report::StoreState;
+use crate::tiering::uploads::{BuildOrder, UploadOptions};
+
+/// Runs until it is cancelled.
+pub(crate) async fn mend_store(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
+    let Some(objects) = &options.objects else { return };
+    loop {
+        let mut led = next_survey(&mut surveys).await;
+        led.retain(|led| led.head.is_some_and(|head| head.last.is_some()));
+        let (suspected, trusted): (Vec<_>, Vec<_>) =
+            led.into_iter().partition(|led| led.head.is_some_and(|head| head.suspicion.is_some()));
+        let state = options.report.locked().state;
+        let lacks_catalog =
+            matches!(state.problem(), Some(StoreProblem::NoCatalog | StoreProblem::UnknownCatalog));
+        if lacks_catalog && !trusted.is_empty() {
+            // The store may be empty, or an older copy.
+            let partitions = trusted.iter().map(|led| led.partition.at()).collect();
+            options
+                .submit(ControllerRequest::SuspectObjects { partitions, reads_records: false })
+                .await;
+        }
+        let mut error = None;
+        if state == StoreState::Ready && !suspected.is_empty() {
+            error = mend(&options, objects, &suspected).await.err();
+        }
+        options.report.locked().mending_error.clone_from(&error);
+        if let Some(error) = error {
+            tracing::warn!(
+                error,
+                "cannot store missing objects again, so the disks keep their records"
+            );
+            options.metrics.upload_failures.increment(1);
+            tokio::time::sleep(options.config.tiering.interval_ms.duration()).await;
+        }
+    }
+}
+
+/// Goes on after a partition has failed, and returns the last error.
+async fn mend(
+    options: &TieringOptions,
+    objects: &Objects,
+    suspected: &[Led],
+) -> Result<(), String> {
+    let limits = UploadOptions::of(&options.config).limits;
+    let mut checked = Vec::new();
+    let mut result = Ok(());
+    check_ownership(options, objects).await?;
+    for led in suspected {
+        let rebuild = |order: BuildOrder| {
+            let partition = Arc::clone(&led.partition);
+            run_blocking(move || order.rebuild(&partition))
+        };
+        match (Mending { objects, led, limits, random: fastrand::u64(..), rebuild }).run().await {
+            Ok(stored) => {
+                options.metrics.mended_objects.increment(stored);
+                let suspicion = led.head.and_then(|head| head.suspicion);
+                checked.extend(suspicion.map(|suspicion| (led.partition.at(), suspicion)));
+            }
+            Err(error) => result = Err(format!("{}: {error}", led.partition)),
+        }
+    }
+    // The objects may have gone to a folder that is not mounted.
+    check_ownership(options, objects).await?;
+    options.submit(ControllerRequest::ClearSuspicions { checked }).await;
+    result
+}
+
+async fn check_ownership(options: &TieringOptions, objects: &Objects) -> Result<(), String> {
+    match find_ownership(&**objects.store(), &|| options.metadata.image()).await {
+        Ok((_, Ownership::Owner)) => Ok(()),
+        Ok(_) => Err("the newest catalog in the store is not this cluster's".to_owned()),
+        Err(error) => Err(error.to_string()),
+    }
+}

@@ -1,0 +1,151 @@
+//! Finds the records that readers will not get after an attachment of the store.
+
+use std::ops::Range;
+
+use thalweg_protocol::{Offset, TimestampMs, TopicName, TopicPartition};
+use thalweg_remote::{Chain, Objects, RemoteError, object_names};
+use thalweg_storage::{Head, LogReader, RetentionLimits};
+
+use super::log_starts::start_by_objects;
+use crate::base::run_blocking;
+use crate::cluster::{Catalog, Image};
+use crate::config::TopicConfig;
+use crate::partition::{Table, TierSettings};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hiding {
+    /// The cluster has the records, and their retention has not passed, but the catalog begins later.
+    Deleted,
+    /// Their retention has passed.
+    Expired,
+    /// The store lacks their objects.
+    Missing,
+    /// Only a catalog that is not adopted lists them.
+    Abandoned,
+}
+
+impl Hiding {
+    /// The word for programs.
+    pub(crate) const fn code(self) -> &'static str {
+        match self {
+            Self::Deleted => "deleted",
+            Self::Expired => "expired",
+            Self::Missing => "missing",
+            Self::Abandoned => "abandoned",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct HiddenRange {
+    pub(crate) topic: TopicName,
+    pub(crate) partition: TopicPartition,
+    pub(crate) offsets: Range<Offset>,
+    pub(crate) cause: Hiding,
+}
+
+/// A tiered partition as it will be after the attachment.
+#[derive(Clone, Debug)]
+pub(crate) struct Continued {
+    topic: TopicName,
+    at: TopicPartition,
+    head: Head,
+    retention: RetentionLimits,
+}
+
+impl Continued {
+    /// The partitions of `source` that the cluster with this `image` has not deleted.
+    pub(crate) fn all(source: &Catalog, image: &Image) -> Vec<Self> {
+        let defaults = source.defaults_in_force();
+        let topics = source.image().tiered_topics().filter(|topic| !image.was_deleted(topic.id));
+        let partitions = topics.flat_map(|topic| {
+            let retention =
+                TierSettings::of(&TopicConfig::resolve(&defaults, &topic.configs)).retention;
+            topic.partition_ids().filter_map(move |at| {
+                let head = source.image().tiering().head(at)?;
+                Some(Self { topic: topic.name.clone(), at, head, retention })
+            })
+        });
+        let mut all: Vec<_> = partitions.collect();
+        all.sort_by_key(|partition| partition.at);
+        all
+    }
+
+    fn hides(&self, offsets: Range<Offset>, cause: Hiding) -> Option<HiddenRange> {
+        let topic = self.topic.clone();
+        (!offsets.is_empty()).then_some(HiddenRange { topic, partition: self.at, offsets, cause })
+    }
+
+    /// The records of the cluster below the catalog's log start. Only this broker's replica can show that they are young.
+    pub(crate) async fn own_records(
+        &self,
+        image: &Image,
+        table: &Table,
+        now: TimestampMs,
+    ) -> Option<HiddenRange> {
+        image.partition(self.at)?;
+        let reader = table.get(self.at).ok().map(|partition| partition.reader().clone());
+        let own_start = image.tiering().head(self.at).map(|head| head.log_start);
+        let offsets =
+            own_start.or(reader.as_ref().map(LogReader::local_start))?..self.head.log_start;
+        let mut newest = TimestampMs::NONE;
+        if let Some(reader) = reader.filter(|_| !offsets.is_empty()) {
+            let local = offsets.start.max(reader.local_start())..offsets.end.min(reader.log_end());
+            if !local.is_empty() {
+                let found = run_blocking(move || reader.max_timestamp(local)).await;
+                newest =
+                    found.map_or(now, |found| found.map_or(TimestampMs::NONE, |it| it.timestamp));
+            }
+        }
+        let RetentionLimits { ms, bytes } = self.retention;
+        let is_expired = ms.is_some_and(|ms| now.since(newest) > ms)
+            || bytes.is_some_and(|bytes| self.head.uploaded_bytes >= bytes);
+        self.hides(offsets, if is_expired { Hiding::Expired } else { Hiding::Deleted })
+    }
+
+    /// The records in the store that retention deletes at once, and those whose objects are missing.
+    pub(crate) async fn stored_records(
+        &self,
+        objects: &Objects,
+        now: TimestampMs,
+    ) -> Result<Vec<HiddenRange>, RemoteError> {
+        let mut head = self.head;
+        let has_limit = self.retention.ms.is_some() || self.retention.bytes.is_some();
+        while let Some(chain) = Chain::of(self.at, &head).filter(|_| has_limit) {
+            let start =
+                start_by_objects(&head, &objects.oldest(&chain).await?, self.retention, now);
+            if start == head.log_start {
+                break;
+            }
+            head = head.raised(start);
+        }
+        let mut hidden =
+            Vec::from_iter(self.hides(self.head.log_start..head.log_start, Hiding::Expired));
+        if head.last.is_some() {
+            let mut covered_end = head.log_start;
+            for name in object_names(&**objects.store(), self.at).await? {
+                hidden.extend(
+                    self.hides(covered_end..name.first.min(head.remote_end), Hiding::Missing),
+                );
+                covered_end = covered_end.max(name.end);
+            }
+            hidden.extend(self.hides(covered_end..head.remote_end, Hiding::Missing));
+        }
+        Ok(hidden)
+    }
+}
+
+/// The records that the `newest` catalog lists, and that the `continued` partitions lack.
+pub(crate) fn abandoned_ranges(newest: &Catalog, continued: &[Continued]) -> Vec<HiddenRange> {
+    let mut hidden = Vec::new();
+    for stored in Continued::all(newest, &Image::default()) {
+        let Head { log_start, remote_end, .. } = stored.head;
+        let kept = continued.binary_search_by_key(&stored.at, |it| it.at).ok();
+        let kept = kept.map_or(remote_end..remote_end, |index| {
+            continued[index].head.log_start..continued[index].head.remote_end
+        });
+        hidden.extend(stored.hides(log_start..kept.start.min(remote_end), Hiding::Abandoned));
+        hidden.extend(stored.hides(kept.end.max(log_start)..remote_end, Hiding::Abandoned));
+    }
+    hidden
+}

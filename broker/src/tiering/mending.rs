@@ -1,0 +1,100 @@
+//! Stores the records again that the store has lost, as far as the leader's disk has them.
+//!
+//! | the object | what is stored |
+//! |---|---|
+//! | is missing or damaged, and the disk has all its records | the same object, under its name |
+//! | is missing, and the disk has only its later records | those records, under its name |
+//! | is damaged, and the disk has only its later records | the same, but only if the damage is in them |
+//! | has no known name, because its list is lost, too | new objects, which readers find by their names |
+//!
+//! The records below the remote end never change, so a late or repeated write does no harm. The heads
+//! stay as they are. Reads no clock and starts no task.
+
+use thalweg_protocol::Offset;
+use thalweg_remote::{Chain, Depth, Objects, RemoteError};
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectRef};
+
+use super::led::Led;
+use super::uploads::BuildOrder;
+
+/// One check of the objects of a partition.
+pub struct Mending<'a, B> {
+    pub objects: &'a Objects,
+    pub led: &'a Led,
+    pub limits: ObjectLimits,
+    /// For the names of new objects.
+    pub random: u64,
+    /// Calls [`BuildOrder::rebuild`], which blocks on the disk.
+    pub rebuild: B,
+}
+
+impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Mending<'_, B> {
+    /// Returns the number of stored objects. After that, the store has all records that the disk has below the remote end.
+    pub async fn run(&self) -> Result<u64, String> {
+        let head = self.led.head;
+        let Some(chain) = head.and_then(|head| Chain::of(self.led.partition.at(), &head)) else {
+            return Ok(0);
+        };
+        let reads_records = head.and_then(|head| head.suspicion).is_some_and(|it| it.reads_records);
+        let depth = if reads_records { Depth::Records } else { Depth::Trailer };
+        let mut from = chain.log_start.max(self.led.partition.reader().local_start());
+        let mut stored = 0;
+        while from < chain.last.name.end {
+            let oldest = self.objects.oldest(&Chain { log_start: from, ..chain }).await;
+            for object in oldest.map_err(|error| error.to_string())?.objects {
+                match self.objects.verify(chain.partition, from, &object, depth).await {
+                    Ok(()) | Err(RemoteError::Lost { .. }) => {}
+                    Err(RemoteError::Store(error)) => return Err(error.to_string()),
+                    Err(RemoteError::Damaged { .. }) => {
+                        stored += self.store_again(&chain, &object).await?;
+                    }
+                }
+                from = object.name.end;
+            }
+        }
+        Ok(stored)
+    }
+
+    async fn store_again(&self, chain: &Chain, object: &ObjectRef) -> Result<u64, String> {
+        let name = object.name;
+        let mut order = BuildOrder {
+            leader_epoch: self.led.epoch,
+            offsets: name.first..name.end,
+            name: (name.epoch, self.random),
+            earlier: self
+                .objects
+                .list_before(chain, name.first)
+                .await
+                .map_err(|it| it.to_string())?,
+            pending_markers: Vec::new(),
+            log_start: chain.log_start,
+            limits: self.limits,
+        };
+        if !object.is_hole() {
+            let indexes_keys = object.batch_bytes + u64::from(object.trailer_bytes) < object.bytes;
+            order.limits = ObjectLimits { bytes_max: usize::MAX, indexes_keys, ..self.limits };
+            order.name.1 = name.random;
+        }
+        let mut stored = 0;
+        while order.offsets.start < name.end {
+            let built = (self.rebuild)(order.clone()).await?;
+            let end = built.object.name.end;
+            if !object.is_hole() && end < name.end {
+                return Err(unreadable(end));
+            }
+            self.objects.replace(&built).await.map_err(|error| error.to_string())?;
+            tracing::warn!(
+                key = built.object.name.key(chain.partition),
+                "stored a missing or damaged object again"
+            );
+            order.offsets.start = end;
+            order.earlier = built.list;
+            stored += 1;
+        }
+        Ok(stored)
+    }
+}
+
+fn unreadable(offset: Offset) -> String {
+    format!("the store lacks offset {offset}, and the disk cannot read it")
+}

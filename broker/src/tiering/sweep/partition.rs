@@ -1,0 +1,138 @@
+//! Finds the needless and the missing objects of one partition.
+//!
+//! A listing of a long history takes a request for each 1,000 objects. So between two listings, the
+//! lists of the last sweep's head name the objects that have expired since.
+
+use std::collections::BTreeSet;
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_remote::{Chain, Objects, RemoteError, StoreError, object_names};
+use thalweg_storage::Head;
+use thalweg_storage::object::ObjectName;
+
+use crate::cluster::Catalog;
+
+const OBJECTS_PER_REQUEST: usize = 1_000;
+
+/// A partition as it was in the catalog of the last sweep.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Examined {
+    epoch: LeaderEpoch,
+    head: Head,
+    /// The number of sweeps since its last listing, including that sweep.
+    sweeps: usize,
+    /// The number of objects in that listing.
+    listed: usize,
+}
+
+impl Examined {
+    /// A long history is listed less often, so that its listings take at most one request a sweep on average.
+    pub(super) fn is_listing_due(&self, period: usize) -> bool {
+        self.sweeps >= period.max(self.listed / OBJECTS_PER_REQUEST)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Findings {
+    pub(super) needless: Vec<ObjectName>,
+    pub(super) missing_objects: u64,
+    pub(super) problem: Option<String>,
+    /// `None` if the next sweep must list the partition.
+    pub(super) examined: Option<Examined>,
+}
+
+/// Without the result of the `last` sweep, lists the partition.
+pub(super) async fn examine(
+    objects: &Objects,
+    catalog: &Catalog,
+    at: TopicPartition,
+    last: Option<Examined>,
+) -> Result<Findings, StoreError> {
+    let Some(epoch) = catalog.leader_epoch(at) else { return Ok(Findings::default()) };
+    let head = catalog.image().tiering().head(at).unwrap_or(Head::at(Offset::ZERO));
+    // A former leader may have left objects that no list has.
+    if let Some(last) = last.filter(|last| last.epoch == epoch)
+        && let Some(needless) = expired_since(objects, at, &last.head, &head).await
+    {
+        let examined = Some(Examined { head, sweeps: last.sweeps + 1, ..last });
+        return Ok(Findings { needless, examined, ..Findings::default() });
+    }
+    let mut names = object_names(&**objects.store(), at).await?;
+    let listed = names.len();
+    names.retain(|name| is_decided(name, epoch, &head));
+    let mut findings = Findings::default();
+    if let Some(chain) = Chain::of(at, &head) {
+        let is_inside =
+            |name: &ObjectName| name.end > head.log_start && name.first < head.remote_end;
+        let inside = names.extract_if(.., |name| is_inside(name)).collect();
+        findings = compare(objects, &chain, &inside).await;
+    }
+    findings.needless.extend(names);
+    let is_complete = findings.missing_objects == 0 && findings.problem.is_none();
+    findings.examined = is_complete.then_some(Examined { epoch, head, sweeps: 1, listed });
+    Ok(findings)
+}
+
+/// The objects of `old` below the log start of `new`; `None` if other objects may have expired, too.
+async fn expired_since(
+    objects: &Objects,
+    at: TopicPartition,
+    old: &Head,
+    new: &Head,
+) -> Option<Vec<ObjectName>> {
+    if old.log_start == new.log_start {
+        return Some(Vec::new());
+    }
+    let chain =
+        Chain::of(at, old).filter(|_| (old.log_start..old.remote_end).contains(&new.log_start))?;
+    let expired = objects.below(&chain, new.log_start).await.ok()?;
+    Some(expired.iter().map(|object| object.name).collect())
+}
+
+/// Compares the names `inside` the offsets of the chain with its lists, unless the names show that all is in order.
+async fn compare(objects: &Objects, chain: &Chain, inside: &BTreeSet<ObjectName>) -> Findings {
+    if is_chain(inside, chain) {
+        return Findings::default();
+    }
+    let skipped =
+        |error: RemoteError| Some(format!("partition {} is skipped: {error}", chain.partition));
+    let (listed, damage) = match objects.all(chain).await {
+        Err(damage @ RemoteError::Damaged { .. }) => {
+            (objects.all_with_holes(chain).await, Some(damage))
+        }
+        listed => (listed, None),
+    };
+    let listed: BTreeSet<_> = match listed {
+        Ok(listed) => listed.iter().map(|object| object.name).collect(),
+        Err(error) => return Findings { problem: skipped(error), ..Findings::default() },
+    };
+    match (listed.difference(inside).count() as u64, damage) {
+        (0, None) => Findings {
+            needless: inside.difference(&listed).copied().collect(),
+            ..Findings::default()
+        },
+        (0, Some(damage)) => Findings { problem: skipped(damage), ..Findings::default() },
+        (missing_objects, _) => Findings { missing_objects, ..Findings::default() },
+    }
+}
+
+/// Whether an object can no longer join a head that has this epoch and remote end.
+pub(in crate::tiering) fn is_decided(name: &ObjectName, epoch: LeaderEpoch, head: &Head) -> bool {
+    let mut is_passed = name.first < head.remote_end;
+    if planted(Defect::SweepPending) {
+        is_passed = true;
+    }
+    let mut is_of_epoch = name.epoch == epoch;
+    if planted(Defect::SweepLaterEpochs) {
+        is_of_epoch = true;
+    }
+    name.epoch < epoch || is_of_epoch && is_passed
+}
+
+/// Whether the names lead from the log start to the last object, without a gap or an overlap.
+fn is_chain(names: &BTreeSet<ObjectName>, chain: &Chain) -> bool {
+    names.first().is_some_and(|first| first.first <= chain.log_start)
+        && names.last() == Some(&chain.last.name)
+        && names.iter().zip(names.iter().skip(1)).all(|(one, next)| one.end == next.first)
+}

@@ -1,0 +1,63 @@
+//! The transactions whose markers are not in the store yet.
+//!
+//! ```text
+//!     |-- objects: A B --|-- only on the disks: C, marker of A, marker of B --|
+//!                        ^ remote end
+//! ```
+//!
+//! An object ends before the first open transaction, which may be before the markers of decided
+//! transactions. A log that continues at the remote end has to write those markers again. Otherwise
+//! a copy of the log would take the transactions for open.
+
+use std::collections::BTreeMap;
+
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::{ProducerEpoch, ProducerId, ProducerPair};
+
+use super::trailer::Trailer;
+
+/// The marker of a transaction that has batches below the end of an object, and ends above it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PendingMarker {
+    pub pair: ProducerPair,
+    pub marker: Marker,
+}
+
+/// The transactions without a marker while an object is built. The outcome is known if an earlier
+/// object has batches of the transaction.
+pub(super) struct Unmarked(BTreeMap<ProducerId, (ProducerEpoch, Option<Marker>)>);
+
+impl Unmarked {
+    pub(super) fn after(earlier: &[PendingMarker]) -> Self {
+        Self(earlier.iter().map(|it| (it.pair.id, (it.pair.epoch, Some(it.marker)))).collect())
+    }
+
+    pub(super) fn add(&mut self, header: &BatchHeader) {
+        let attributes = header.attributes;
+        if attributes.is_control() && header.is_idempotent() {
+            self.0.remove(&header.producer);
+        } else if attributes.is_control() {
+            // A seal ends all producers.
+            self.0.clear();
+        } else if attributes.is_transactional() {
+            self.0.entry(header.producer).or_insert((header.producer_epoch, None));
+        }
+    }
+
+    /// Leaves out the transactions whose outcome is unknown.
+    pub(super) fn markers(&self, trailer: &Trailer) -> Vec<PendingMarker> {
+        let end = trailer.object.name.end;
+        let outcome = |id: ProducerId| {
+            let is_doubted = trailer.doubts.iter().any(|it| it.producer == id && it.end > end);
+            let is_aborted =
+                trailer.aborts.iter().any(|it| it.producer == id && it.marker_offset >= end);
+            (!is_doubted).then_some(if is_aborted { Marker::Abort } else { Marker::Commit })
+        };
+        let markers = self.0.iter().filter_map(|(&id, &(epoch, known))| {
+            let marker = known.or_else(|| outcome(id))?;
+            Some(PendingMarker { pair: ProducerPair { id, epoch }, marker })
+        });
+        markers.collect()
+    }
+}

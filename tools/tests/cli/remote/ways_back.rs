@@ -1,0 +1,323 @@
+//! The drill, and each way back from a disaster. `make real-stores` runs these tests against real servers; otherwise they use
+//! the mock of S3.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use thalweg_harness::{Broker, Ran, thalweg, until_blocking};
+
+use super::{await_status, await_warning, json, run};
+use crate::backup::store::Bucket;
+use crate::backup::tiered::{CREATE, QUICK, move_to_store, wait_for};
+use crate::transactions::OpenProduce;
+
+const TAKE_OVER: &str = "remote attach --take-over --yes";
+const NO_HOLD: &str = "tiering.take_over_hold_ms=0";
+
+/// A prefix in a bucket, and folders for the clusters that use it.
+struct Site {
+    bucket: Bucket,
+    prefix: String,
+    folder: TempDir,
+}
+
+impl Site {
+    /// Also returns the first cluster, which has the empty topic `events`.
+    fn start() -> (Self, Broker) {
+        let bucket = Bucket::of_script().unwrap_or_else(Bucket::mocked);
+        let prefix = format!("cluster-{}", fastrand::u64(..));
+        let site = Self { bucket, prefix, folder: tempfile::tempdir().unwrap() };
+        let original = site.broker("original", &[]);
+        run(&original, CREATE).good();
+        (site, original)
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    fn broker(&self, name: &str, others: &[&str]) -> Broker {
+        let store = self.bucket.settings(&self.prefix);
+        let store: Vec<_> = store.iter().map(String::as_str).collect();
+        let settings = [&QUICK[..], &["tiering.sweep_delay_ms=200ms"], &store, others].concat();
+        Broker::start_set(&self.path(name), &settings, &[])
+    }
+
+    fn content(&self) -> BTreeMap<String, Bytes> {
+        self.bucket.objects(&self.prefix)
+    }
+
+    /// The keys of the objects with records, the oldest first.
+    fn objects(&self) -> Vec<String> {
+        self.content().into_keys().filter(|key| key.matches('/').count() == 2).collect()
+    }
+
+    fn set_object(&self, key: &str, bytes: Option<Bytes>) {
+        self.bucket.set_object(&self.prefix, key, bytes);
+    }
+
+    fn back_up(&self, broker: &Broker) {
+        run(broker, &format!("backup create {}", self.path("backup").display())).good();
+    }
+
+    fn restore(&self, name: &str, options: &[&str]) {
+        let mut restore = thalweg();
+        restore.args(["backup", "restore"]).arg(self.path("backup"));
+        thalweg_harness::run(restore.arg("--data-dir").arg(self.path(name)).args(options), b"")
+            .good();
+    }
+}
+
+/// Gives each offset an object of its own, whose record has the offset as its value.
+fn store(broker: &Broker, offsets: std::ops::Range<i64>) {
+    for offset in offsets {
+        broker.run_with(&["produce", "events"], offset.to_string().as_bytes()).good();
+        wait_for(&|line| run(broker, line), "saved_end", offset + 1);
+    }
+}
+
+fn values(broker: &Broker) -> String {
+    run(broker, "consume events").good().stdout.replace('\n', "")
+}
+
+fn await_sweeps(broker: &Broker) {
+    let sweeps = || broker.metrics().sum("thalweg_tiering_sweeps_total", "");
+    let before = sweeps();
+    until_blocking("three sweeps have passed", || sweeps() > before + 2.5);
+}
+
+fn hidden(attachment: &Value) -> Vec<Value> {
+    let ranges = attachment["hidden"].as_array().unwrap().iter();
+    ranges.map(|it| json!([it["start"], it["end"], it["cause"]])).collect()
+}
+
+fn add_schema(broker: &Broker, subject: &str, schema: &str) -> Ran {
+    let add = ["schema", "add", subject, "-", "--format", "avro", "--output", "json"];
+    broker.run_with(&add, format!("\"{schema}\"").as_bytes()).good()
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn drill_and_its_deletions_cost_no_object() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..3);
+    original.kill();
+    let (content, objects) = (site.content(), site.objects());
+    let drill = site.broker("drill", &[NO_HOLD]);
+    run(&drill, "remote attach --yes").good();
+    assert_eq!(values(&drill), "012");
+    run(&drill, "topic delete events --yes").good();
+    assert!(site.content() == content, "the drill has changed the store");
+
+    run(&drill, TAKE_OVER).failed(1, &["has deleted topic events", "--discard-local"]);
+    run(&drill, &format!("{TAKE_OVER} --discard-local")).good();
+    await_status(&drill, "the sweep leaves 3 objects");
+    assert_eq!(site.objects(), objects);
+
+    let catalog = content.keys().filter_map(|key| key.strip_prefix("catalog/")).max().unwrap();
+    let third = site.broker("third", &[]);
+    run(&third, &format!("{TAKE_OVER} --catalog {catalog}")).good();
+    assert_eq!(values(&third), "012");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn new_cluster_keeps_the_history_whatever_its_defaults_are() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..3);
+    original.kill();
+    let content = site.content();
+    let mut next = site.broker("next", &["topic_defaults.retention.ms=1"]);
+    let plan = json(&next, "remote attach --take-over --dry-run");
+    assert_eq!((hidden(&plan), &plan["hold_ms"]), (vec![], &json!(604_800_000)));
+    run(&next, TAKE_OVER).good();
+    store(&next, 3..9);
+    await_sweeps(&next);
+    assert_eq!(values(&next), "012345678");
+
+    run(&next, "topic delete-records events --before 4 --yes").good();
+    await_status(&next, "no object is deleted for another");
+    await_sweeps(&next);
+    let later = site.content();
+    assert!(content.keys().all(|key| later.contains_key(key)), "{:?}", later.keys());
+    assert_eq!(next.stop(), 0);
+    let _next = site.broker("next", &[NO_HOLD]);
+    until_blocking("the objects are swept", || site.objects().len() == 5);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn schemas_return_with_their_ids() {
+    let (site, mut original) = Site::start();
+    add_schema(&original, "events-value", "int");
+    original.run_with(&["produce", "events", "--value-schema", "events-value"], b"7").good();
+    wait_for(&|line| run(&original, line), "saved_end", 1);
+    original.kill();
+
+    let other = site.broker("other", &[]);
+    add_schema(&other, "names-value", "string");
+    run(&other, TAKE_OVER).failed(1, &["id 1 is", "other schemas"]);
+    run(&other, "topic describe events").failed(1, &[]);
+
+    let next = site.broker("next", &[]);
+    assert_eq!(json(&next, TAKE_OVER)["restored_schemas"], 1);
+    assert_eq!(run(&next, "consume events --schema-registry cluster").good().stdout, "7\n");
+    assert!(add_schema(&next, "names-value", "string").json()["id"].as_i64() > Some(10_000));
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn new_ids_are_far_higher_if_the_store_has_no_schemas() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..1);
+    original.kill();
+    let next = site.broker("next", &[]);
+    run(&next, TAKE_OVER).good();
+    assert!(add_schema(&next, "names-value", "string").json()["id"].as_i64() > Some(10_000));
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn restored_records_are_hidden_only_on_request() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..3);
+    site.back_up(&original);
+    run(&original, "topic delete-records events --before 2 --yes").good();
+    store(&original, 3..4);
+    original.kill();
+    site.restore("restored", &[]);
+    let restored = site.broker("restored", &[]);
+    run(&restored, TAKE_OVER).failed(1, &["events:0 from offset 0 to 1", "--discard-local"]);
+    let attached = json(&restored, &format!("{TAKE_OVER} --discard-local"));
+    assert_eq!(hidden(&attached), [json!([0, 2, "deleted"])]);
+    store(&restored, 4..5);
+    assert_eq!(values(&restored), "234");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn recovered_broker_continues_from_the_store() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..2);
+    assert_eq!(original.stop(), 0);
+    thalweg_harness::copy_folder(&site.path("original"), &site.path("outdated"));
+    let mut original = site.broker("original", &[]);
+    store(&original, 2..4);
+    original.kill();
+    let recover = ["cluster", "recover", "--unsafe-alone", "--yes", "--data-dir"];
+    thalweg_harness::run(thalweg().args(recover).arg(site.path("outdated")), b"").good();
+    let recovered = site.broker("outdated", &[]);
+    run(&recovered, TAKE_OVER).good();
+    store(&recovered, 4..5);
+    assert_eq!(values(&recovered), "01234");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn missing_objects_fail_only_their_own_reads() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..6);
+    original.kill();
+    let objects = site.objects();
+    for index in [2, 4, 5] {
+        site.set_object(&objects[index], None);
+    }
+    let next = site.broker("next", &[]);
+    assert_eq!(
+        hidden(&json(&next, TAKE_OVER)),
+        [json!([2, 3, "missing"]), json!([4, 6, "missing"])]
+    );
+    store(&next, 6..7);
+    move_to_store(&|line| run(&next, line), 7);
+    for offset in 0..7 {
+        let read = run(&next, &format!("consume events --partition 0 --from {offset} --count 1"));
+        if [2, 4, 5].contains(&offset) {
+            read.failed(1, &["cannot be read"]);
+        } else {
+            assert_eq!(read.good().stdout, format!("{offset}\n"));
+        }
+    }
+    await_warning(&next, "objects-missing");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn disks_complete_an_older_copy_of_the_store() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..2);
+    let copy = site.content();
+    store(&original, 2..5);
+    assert_eq!(original.stop(), 0);
+    for key in site.content().into_keys() {
+        site.set_object(&key, None);
+    }
+    for (key, bytes) in copy {
+        site.set_object(&key, Some(bytes));
+    }
+    let original = site.broker("original", &[]);
+    await_status(&original, "unknown-catalog");
+    run(&original, "topic alter events --config local.retention.ms=1 --yes").good();
+    run(&original, TAKE_OVER).failed(1, &["--ignore-catalog"]);
+    run(&original, &format!("{TAKE_OVER} --ignore-catalog")).good();
+    wait_for(&|line| run(&original, line), "local_start", 5);
+    run(&original, "remote verify --records").good();
+    let drill = site.broker("drill", &[]);
+    run(&drill, "remote attach --yes").good();
+    assert_eq!(values(&drill), "01234");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn verify_has_damaged_objects_stored_again() {
+    let (site, original) = Site::start();
+    store(&original, 0..3);
+    let (content, objects) = (site.content(), site.objects());
+    let mut bytes = content[&objects[1]].to_vec();
+    bytes[30] ^= 1;
+    site.set_object(&objects[1], Some(bytes.into()));
+    run(&original, "remote verify --records").failed(1, &[]);
+    until_blocking("the object is intact", || run(&original, "remote verify --records").code == 0);
+    move_to_store(&|line| run(&original, line), 3);
+    assert_eq!(values(&original), "012");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn older_catalog_replaces_a_damaged_catalog() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..6);
+    await_sweeps(&original);
+    original.kill();
+    let next = site.broker("next", &[]);
+    let catalogs = || json(&next, "remote catalogs")["catalogs"].take();
+    let name = |index: usize| catalogs()[index]["name"].as_str().unwrap().to_owned();
+    assert_eq!(catalogs().as_array().unwrap().len(), 4);
+    site.set_object(&format!("catalog/{}", name(0)), Some("damaged".into()));
+    assert!(catalogs()[0]["problem"].is_string());
+    run(&next, TAKE_OVER).failed(1, &["--catalog"]);
+    run(&next, &format!("{TAKE_OVER} --ignore-catalog")).failed(1, &["would give up all records"]);
+    run(&next, &format!("{TAKE_OVER} --catalog {}", name(1))).good();
+    assert_eq!(values(&next), "01234");
+    let found = run(&next, "remote verify").failed(1, &[]).stdout;
+    assert!(found.contains("catalogs: 1 damaged"), "{found}");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn transaction_across_the_remote_end_stays_committed_in_a_backup() {
+    let (site, mut original) = Site::start();
+    let committed = OpenProduce::start(&original, "first", "committed");
+    let _open = OpenProduce::start(&original, "second", "open");
+    committed.finish().good();
+    wait_for(&|line| run(&original, line), "saved_end", 1);
+    original.kill();
+    let next = site.broker("next", &[]);
+    run(&next, TAKE_OVER).good();
+    assert_eq!(values(&next), "committed");
+    site.back_up(&next);
+    site.restore("plain", &["--without-tiering"]);
+    assert_eq!(values(&Broker::start(&site.path("plain"))), "committed");
+}
