@@ -341,6 +341,10 @@ requests! {
             /// The leader epoch of `_schemas`.
             leader_epoch: LeaderEpoch,
         } = 47 -> Done {},
+        /// Begins a leader epoch for the suspicion of a partition.
+        RestartUploads {
+            partition: TopicPartition,
+        } = 48 -> Done {},
     }
 }
 
@@ -420,6 +424,7 @@ impl ControllerRequest {
             Self::PromoteTopics { .. } => MIRRORS_SINCE,
             Self::AttachStore { order, .. } if order.chosen.is_some() => WITNESSES_SINCE,
             Self::SuspectObjects { .. }
+            | Self::RestartUploads { .. }
             | Self::ClearSuspicions { .. }
             | Self::ConfirmSchemas { .. } => WITNESSES_SINCE,
             Self::RaiseStarts { .. }
@@ -583,6 +588,9 @@ impl ControllerRequest {
             }
             Self::SuspectObjects { partitions, reads_records } => {
                 Ok(done(controller::suspect(image, partitions, *reads_records)))
+            }
+            Self::RestartUploads { partition } => {
+                Ok(done(controller::restart_uploads(image, *partition)))
             }
             Self::ClearSuspicions { checked } => {
                 Ok(done(controller::clear_suspicions(image, checked)))

@@ -5,7 +5,7 @@
 //! | is missing or damaged, and the disk has all its records | the same object, under its name |
 //! | is missing, and the disk has only its later records | those records, under its name |
 //! | is damaged, and the disk has only its later records | the same, but only if the damage is in them |
-//! | has no known name, because its list is lost, too | new objects, which readers find by their names |
+//! | has no known name, because its list is lost, too | new objects, once the suspicion has its own leader epoch |
 //!
 //! The records below the remote end never change, so a late or repeated write does no harm. The heads
 //! stay as they are. Reads no clock and starts no task.
@@ -16,6 +16,15 @@ use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectRef};
 
 use super::led::Led;
 use super::uploads::BuildOrder;
+
+/// The outcome of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mended {
+    /// The store has all records that the disk has below the remote end.
+    Wholly { stored_objects: u64 },
+    /// Submit `RestartUploads`, and check again.
+    AwaitsEpoch { stored_objects: u64 },
+}
 
 /// One check of the objects of a partition.
 pub struct Mending<'a, B> {
@@ -29,30 +38,33 @@ pub struct Mending<'a, B> {
 }
 
 impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Mending<'_, B> {
-    /// Returns the number of stored objects. After that, the store has all records that the disk has below the remote end.
-    pub async fn run(&self) -> Result<u64, String> {
+    pub async fn run(&self) -> Result<Mended, String> {
         let head = self.led.head;
         let Some(chain) = head.and_then(|head| Chain::of(self.led.partition.at(), &head)) else {
-            return Ok(0);
+            return Ok(Mended::Wholly { stored_objects: 0 });
         };
-        let reads_records = head.and_then(|head| head.suspicion).is_some_and(|it| it.reads_records);
+        let suspicion = head.and_then(|head| head.suspicion);
+        let reads_records = suspicion.is_some_and(|it| it.reads_records);
         let depth = if reads_records { Depth::Records } else { Depth::Trailer };
         let mut from = chain.log_start.max(self.led.partition.reader().local_start());
-        let mut stored = 0;
+        let mut stored_objects = 0;
         while from < chain.last.name.end {
             let oldest = self.objects.oldest(&Chain { log_start: from, ..chain }).await;
             for object in oldest.map_err(|error| error.to_string())?.objects {
+                if object.is_hole() && !suspicion.is_some_and(|it| it.has_own_epoch) {
+                    return Ok(Mended::AwaitsEpoch { stored_objects });
+                }
                 match self.objects.verify(chain.partition, from, &object, depth).await {
                     Ok(()) | Err(RemoteError::Lost { .. }) => {}
                     Err(RemoteError::Store(error)) => return Err(error.to_string()),
                     Err(RemoteError::Damaged { .. }) => {
-                        stored += self.store_again(&chain, &object).await?;
+                        stored_objects += self.store_again(&chain, &object).await?;
                     }
                 }
                 from = object.name.end;
             }
         }
-        Ok(stored)
+        Ok(Mended::Wholly { stored_objects })
     }
 
     async fn store_again(&self, chain: &Chain, object: &ObjectRef) -> Result<u64, String> {

@@ -35,7 +35,7 @@ pub(crate) use driver::{
 pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
-pub use mending::Mending;
+pub use mending::{Mended, Mending};
 pub(crate) use report::{StoreState, TieringReport};
 pub use schemas::schemas_confirmation;
 pub(crate) use schemas::{StoredSchemas, schemas_key};

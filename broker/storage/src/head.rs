@@ -41,6 +41,8 @@ pub struct Suspicion {
     pub number: u64,
     /// Whether the check reads all bytes, and not only the trailers.
     pub reads_records: bool,
+    /// Whether a leader epoch has begun with it, so that no upload has a list from before the loss.
+    pub has_own_epoch: bool,
 }
 
 impl Head {

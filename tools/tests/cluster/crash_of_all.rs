@@ -267,6 +267,10 @@ async fn halted_replica_is_elected_by_the_printed_command() {
     assert_eq!(consume(&cluster, TOPIC), "first\n");
 
     cluster.start_one(COMPLETE);
+    let is_listed = || {
+        cluster.run(&["cluster", "check", "--output", "json"]).stdout.contains("replicas-stopped")
+    };
+    until("the check lists the stopped replica", is_listed).await;
     run_printed_command(&cluster, COMPLETE, "stopped replication").await;
     in_sync(&admin, TOPIC).await;
     assert_eq!(consume(&cluster, TOPIC), "first\nlast\n");

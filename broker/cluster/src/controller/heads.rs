@@ -5,6 +5,7 @@
 //! | raise a start | the leader epoch is current | creates the head, or raises its log start |
 //! | extend | the leader epoch is current, and the objects begin at the remote end | sets the last object and the remote end |
 //! | suspect | the partition has objects | the disks keep all records |
+//! | restart the uploads | the partition has a suspicion without a leader epoch of its own | begins a leader epoch |
 //! | clear a suspicion | no report has replaced it | local retention continues |
 //! | begin a catalog | the heads are still those of the catalog | copies each remote end to the begun end |
 //! | confirm the schemas | the leader epoch of `_schemas` is current | the catalog may be stored |
@@ -19,6 +20,7 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicPartitio
 use thalweg_storage::object::{ObjectRef, PendingMarker};
 use thalweg_storage::{Head, Suspicion};
 
+use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
 use super::{Each, Refusal, election, replicas};
 use crate::metadata::field::fields;
@@ -113,9 +115,31 @@ pub(crate) fn suspect(
         let head = head.filter(|head| head.last.is_some());
         let head = head.ok_or_else(|| outdated(*at, "it has no objects"))?;
         let reads_records = reads_records || head.suspicion.is_some_and(|it| it.reads_records);
-        Ok(Head { suspicion: Some(Suspicion { number, reads_records }), ..head })
+        Ok(Head {
+            suspicion: Some(Suspicion { number, reads_records, has_own_epoch: false }),
+            ..head
+        })
     };
     change_heads(image, partitions, |at| (*at, &[]), change).0
+}
+
+/// Begins a leader epoch for a suspicion, before lost objects are replaced by objects with other names. The uploads of the
+/// former epoch would go on listing the lost names.
+pub(crate) fn restart_uploads(image: &Image, at: TopicPartition) -> Vec<Record> {
+    let head = image.tiering().head(at);
+    let suspicion = head.and_then(|head| head.suspicion).filter(|it| !it.has_own_epoch);
+    let (Some(suspicion), Some(topic), Some(entry)) =
+        (suspicion, image.topic(at.topic), image.partition(at))
+    else {
+        return Vec::new();
+    };
+    let suspicion = Some(Suspicion { has_own_epoch: true, ..suspicion });
+    let heads = vec![(at, head.map(|head| Head { suspicion, ..head }))];
+    let mut draft = PartitionDraft::new(topic, entry);
+    draft.begin_epoch();
+    let mut records = vec![HeadsChanged { heads, pending_markers: Vec::new() }.into()];
+    records.extend(draft.finish());
+    records
 }
 
 pub(crate) fn clear_suspicions(

@@ -77,7 +77,7 @@ pub(crate) use drain::{check_drained, drain};
 pub(crate) use group_configs::change_group_configs;
 pub(crate) use heads::{
     begin_catalog, clear_suspicions, confirm_catalog, confirm_schemas, extend, raise_starts,
-    report_store, suspect,
+    report_store, restart_uploads, suspect,
 };
 pub(crate) use isr::change_isr;
 pub(crate) use mirrors::promote;

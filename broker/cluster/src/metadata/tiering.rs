@@ -91,7 +91,7 @@ encode_struct! {
         saved_end: Offset,
         suspicion: Option<Suspicion> = since 6 else None,
     }
-    Suspicion { number: u64, reads_records: bool }
+    Suspicion { number: u64, reads_records: bool, has_own_epoch: bool }
     PendingMarker { pair: ProducerPair, marker: Marker }
 }
 

@@ -1,7 +1,8 @@
 //! The registry's state machine, with a list in place of its log.
 //!
 //! `routes` and `bad_input` call the REST API; `records` pins the format of `_schemas`, and replays the records of other
-//! registries; `model` runs random histories against the three guarantees; `fuzz` mutates records, paths and bodies.
+//! registries; `model` runs random histories against the three guarantees; `fuzz` mutates records, paths and bodies;
+//! `copies` pins the copy in the store of tiered topics, and restores it.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -13,6 +14,7 @@
 )]
 
 mod bad_input;
+mod copies;
 mod fuzz;
 mod log;
 mod model;

@@ -10,9 +10,10 @@ use object_store::{ObjectStore, RetryConfig};
 use thalweg_tls::{Trust, client_config};
 use url::Url;
 
-use super::connector::{Connector, Guard, Origin};
+use super::connector::{Connector, Guard};
 use super::credentials::{Credentials, SERVICE_ACCOUNT_KEY};
 use super::options::{Cloud, OpenError, StoreOptions, is_name};
+use super::origin::Origin;
 use super::proxy::Proxy;
 
 const AZURE_LOGIN: &str = "https://login.microsoftonline.com";

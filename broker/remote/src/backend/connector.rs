@@ -1,9 +1,9 @@
 //! The HTTP client of `object_store`: a pool of connections, and a guard that allows only known hosts. Follows no redirect.
 
 use std::error::Error;
+use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use std::{fmt, io};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -19,12 +19,12 @@ use object_store::client::{
     HttpResponse, HttpResponseBody, HttpService,
 };
 use thalweg_foundation::MutexExt;
-use thalweg_tls::{ClientConfig, HandshakeError, Stream, connect_first, server_name};
-use tokio::net::{TcpStream, lookup_host};
+use thalweg_tls::{ClientConfig, HandshakeError, Stream, server_name};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::failure::Failure;
+use super::origin::Origin;
 use super::proxy::Proxy;
 use crate::store::Cause;
 
@@ -40,44 +40,6 @@ const ERROR_BYTES_MAX: usize = 64 << 10;
 
 /// The memory that a response gets for the length that it announces. A longer body grows as it arrives.
 const ANNOUNCED_BYTES_MAX: usize = 64 << 20;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Origin {
-    pub(super) is_https: bool,
-    host: String,
-    port: u16,
-}
-
-impl Origin {
-    pub(super) fn parse(url: &str) -> Option<Self> {
-        Self::of(&url.parse().ok()?)
-    }
-
-    fn of(uri: &Uri) -> Option<Self> {
-        let is_https = uri.scheme_str()? == "https";
-        let port = uri.port_u16().unwrap_or(if is_https { 443 } else { 80 });
-        Some(Self { is_https, host: uri.host()?.to_ascii_lowercase(), port })
-    }
-
-    pub(super) fn failure(&self, cause: Cause, problem: impl fmt::Display) -> Failure {
-        Failure::new(cause, format!("{self}: {problem}"))
-    }
-
-    async fn connect(&self) -> Result<TcpStream, Failure> {
-        let addresses = lookup_host((self.host.trim_matches(['[', ']']), self.port)).await;
-        let addresses = addresses.map_err(|it| self.failure(Cause::Unreachable, it))?.collect();
-        let socket = connect_first(addresses, TcpStream::connect, |_| false).await;
-        let socket = socket.unwrap_or_else(|| Err(io::Error::other("the name has no address")));
-        let socket = socket.and_then(|socket| socket.set_nodelay(true).map(|()| socket));
-        socket.map_err(|it| self.failure(Cause::Unreachable, it))
-    }
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
-    }
-}
 
 /// The hosts that may get requests.
 #[derive(Debug)]

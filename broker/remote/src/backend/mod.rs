@@ -9,6 +9,7 @@ mod credentials;
 mod failure;
 mod folder;
 mod options;
+mod origin;
 mod proxy;
 mod requests;
 #[cfg(test)]

@@ -4,8 +4,8 @@ use hyper::header::HeaderValue;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::connector::Origin;
 use super::failure::Failure;
+use super::origin::Origin;
 use crate::store::Cause;
 
 /// The longest response to the request for a tunnel.

@@ -9,10 +9,11 @@ use thalweg_tls::connect_first;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::connector::{Connector, Guard, Origin};
+use super::connector::{Connector, Guard};
 use super::credentials::Credentials;
 use super::failure::Failure;
 use super::options::StoreOptions;
+use super::origin::Origin;
 use super::proxy::Proxy;
 use crate::store::Cause;
 

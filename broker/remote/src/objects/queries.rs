@@ -76,7 +76,8 @@ impl Objects {
         if chain.last.name.first <= chain.log_start {
             return Ok(ObjectList::default().with(chain.last));
         }
-        match self.loader.trailer(chain.partition, chain.last).await {
+        // A cached list may name objects that were lost, and have been replaced.
+        match load_trailer(&**self.store(), chain.partition, &chain.last).await {
             // Damaged objects must not stop all later uploads. A list may begin at any object.
             Err(RemoteError::Damaged { .. }) => {
                 let before = predecessor(&**self.store(), chain.partition, chain.last.name).await?;

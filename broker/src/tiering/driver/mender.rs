@@ -12,7 +12,7 @@ use crate::base::run_blocking;
 use crate::cluster::{ControllerRequest, Ownership, StoreProblem};
 use crate::tiering::catalogs::find_ownership;
 use crate::tiering::led::Led;
-use crate::tiering::mending::Mending;
+use crate::tiering::mending::{Mended, Mending};
 use crate::tiering::report::StoreState;
 use crate::tiering::uploads::{BuildOrder, UploadOptions};
 
@@ -66,8 +66,14 @@ async fn mend(
             run_blocking(move || order.rebuild(&partition))
         };
         match (Mending { objects, led, limits, random: fastrand::u64(..), rebuild }).run().await {
-            Ok(stored) => {
-                options.metrics.mended_objects.increment(stored);
+            Ok(Mended::AwaitsEpoch { stored_objects }) => {
+                options.metrics.mended_objects.increment(stored_objects);
+                options
+                    .submit(ControllerRequest::RestartUploads { partition: led.partition.at() })
+                    .await;
+            }
+            Ok(Mended::Wholly { stored_objects }) => {
+                options.metrics.mended_objects.increment(stored_objects);
                 let suspicion = led.head.and_then(|head| head.suspicion);
                 checked.extend(suspicion.map(|suspicion| (led.partition.at(), suspicion)));
             }

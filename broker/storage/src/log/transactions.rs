@@ -11,8 +11,9 @@ use super::append_error::AppendError;
 use super::append_outcome::AppendedMarker;
 use super::checked_batch::CheckedBatch;
 use super::log::Log;
-use crate::object::PendingMarker;
-use crate::producer::{LastMarker, OpenTransaction, SequenceError, TransactionChange};
+use crate::producer::{
+    LastMarker, OpenTransaction, PendingMarker, SequenceError, TransactionChange,
+};
 use crate::segment::Segment;
 
 impl Log {

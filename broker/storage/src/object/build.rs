@@ -12,11 +12,12 @@ use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use super::keys::ObjectKeys;
 use super::list::ObjectList;
 use super::name::ObjectName;
-use super::pending::{PendingMarker, Unmarked};
+use super::pending::Unmarked;
 use super::reference::ObjectRef;
 use super::trailer::{BlockEntry, LOST_BLOCK, Trailer};
 use crate::error::ReadError;
 use crate::index::KeyRun;
+use crate::producer::PendingMarker;
 use crate::read::LogReader;
 use crate::search::Keys;
 

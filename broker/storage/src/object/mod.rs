@@ -24,6 +24,7 @@ pub use build::{BuiltObject, ObjectLimits, ObjectRequest};
 pub use keys::{KeyBucket, ObjectKeys};
 pub use list::{ListEntry, ObjectList};
 pub use name::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER, partition_folder};
-pub use pending::PendingMarker;
 pub use reference::ObjectRef;
 pub use trailer::{BlockEntry, FOOTER_BYTES, Trailer};
+
+pub use crate::producer::PendingMarker;

@@ -16,13 +16,7 @@ use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{ProducerEpoch, ProducerId, ProducerPair};
 
 use super::trailer::Trailer;
-
-/// The marker of a transaction that has batches below the end of an object, and ends above it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PendingMarker {
-    pub pair: ProducerPair,
-    pub marker: Marker,
-}
+use crate::producer::PendingMarker;
 
 /// The transactions without a marker while an object is built. The outcome is known if an earlier
 /// object has batches of the transaction.

@@ -29,7 +29,7 @@ pub use resumed::ResumedSequences;
 pub use snapshot::SnapshotError;
 pub use table::{AfterTruncation, ProducerLimits, ProducerTable};
 pub(crate) use transaction::Doubt;
-pub use transaction::{Abort, LastMarker, OpenTransaction, TransactionChange};
+pub use transaction::{Abort, LastMarker, OpenTransaction, PendingMarker, TransactionChange};
 
 #[cfg(test)]
 mod tests;

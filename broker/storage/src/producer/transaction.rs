@@ -11,6 +11,13 @@ use std::ops::Range;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{Offset, ProducerId, ProducerPair, TimestampMs, TransactionNumber};
 
+/// The marker of a transaction that has batches below the end of an object, and ends above it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PendingMarker {
+    pub pair: ProducerPair,
+    pub marker: Marker,
+}
+
 /// A transaction that has batches in the log, but no marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct OpenTransaction {

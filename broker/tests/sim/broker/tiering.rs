@@ -8,9 +8,9 @@ use thalweg_broker::base::{Clock, Monotonic};
 use thalweg_broker::cluster::{Catalog, ControllerRequest, Image, Ownership};
 use thalweg_broker::partition::Table;
 use thalweg_broker::tiering::{
-    BuildOrder, CatalogStep, CatalogWriter, Led, LogStarts, Mending, RetentionFacts, Sweeper,
-    UploadFacts, UploadStep, Uploads, led_partitions, newest_catalog, schemas_confirmation,
-    store_catalog,
+    BuildOrder, CatalogStep, CatalogWriter, Led, LogStarts, Mended, Mending, RetentionFacts,
+    Sweeper, UploadFacts, UploadStep, Uploads, led_partitions, newest_catalog,
+    schemas_confirmation, store_catalog,
 };
 use thalweg_protocol::BrokerId;
 use thalweg_remote::{Chain, Objects};
@@ -208,10 +208,16 @@ impl TieringDriver {
         let (limits, random) = (self.timing.uploads.limits, context.rng.u64(..));
         let stored = at_once(Mending { objects, led, limits, random, rebuild }.run());
         context.log(|| format!("mends {}: {stored:?}", led.partition));
-        if stored.is_ok() {
-            let checked = vec![(led.partition.at(), led.head.unwrap().suspicion.unwrap())];
-            host.submit(Purpose::Suspicions, &ControllerRequest::ClearSuspicions { checked });
-        }
+        let partition = led.partition.at();
+        let request = match stored {
+            Ok(Mended::Wholly { .. }) => {
+                let checked = vec![(partition, led.head.unwrap().suspicion.unwrap())];
+                ControllerRequest::ClearSuspicions { checked }
+            }
+            Ok(Mended::AwaitsEpoch { .. }) => ControllerRequest::RestartUploads { partition },
+            Err(_) => return,
+        };
+        host.submit(Purpose::Suspicions, &request);
     }
 
     fn upload(&mut self, step: UploadStep, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {

@@ -107,11 +107,23 @@ fn deletion_arrives_after_an_unclean_election() {
 
 #[test]
 fn store_does_not_confirm_a_catalog() {
-    let defects = [(Defect::TrimUnsaved, UNLISTED), (Defect::SweepUnwritten, "has lost its store")];
-    assert_catches(&defects, &TRIMMED, |script| {
+    assert_catches(&[(Defect::TrimUnsaved, UNLISTED)], &TRIMMED, |script| {
         script.save();
         script.bucket().hold_writes(CATALOG_FOLDER);
         script.upload();
+        script.await_held_write();
+        script.await_sweep();
+        script.bucket().take_held();
+    });
+}
+
+#[test]
+fn store_does_not_confirm_the_catalog_of_a_deletion() {
+    assert_catches(&[(Defect::SweepUnwritten, MISSING)], &TRIMMED, |script| {
+        script.save();
+        script.run_for(WHILE);
+        script.bucket().hold_writes(CATALOG_FOLDER);
+        script.delete_below(A, script.committed_end());
         script.await_held_write();
         script.await_sweep();
         script.bucket().take_held();

@@ -307,7 +307,7 @@ fn older_catalog_replaces_a_damaged_catalog() {
 
 #[test]
 #[ignore = "slow: runs real processes"]
-fn transaction_across_the_remote_end_stays_committed_in_a_backup() {
+fn transaction_across_the_remote_end_stays_committed() {
     let (site, mut original) = Site::start();
     let committed = OpenProduce::start(&original, "first", "committed");
     let _open = OpenProduce::start(&original, "second", "open");

@@ -28,7 +28,7 @@ const LAYERS: &[(&str, Layers)] = &[
     ("broker/partition/src/", &["state disk", "driver", "background"]),
     (
         "broker/src/",
-        &["remote_reads", "replication coordinator tiering", "api", "frontend", "server"],
+        &["remote_reads", "replication coordinator", "tiering", "api", "frontend", "server"],
     ),
 ];
 

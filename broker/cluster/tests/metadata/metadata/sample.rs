@@ -348,7 +348,7 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
 /// Entries to follow [`defaults_kinds`], with the records that version 6 changes.
 pub(crate) fn witnesses_kinds() -> Vec<Vec<Record>> {
     let (at, head) = heads()[0];
-    let suspicion = Some(Suspicion { number: 15, reads_records: true });
+    let suspicion = Some(Suspicion { number: 15, reads_records: true, has_own_epoch: false });
     let heads = vec![(at, head.map(|head| Head { suspicion, ..head }))];
     let pair = ProducerPair { id: ProducerId::new(16), epoch: ProducerEpoch::new(17) };
     let pending_markers = vec![(at, vec![PendingMarker { pair, marker: Marker::Abort }])];

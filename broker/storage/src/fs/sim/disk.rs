@@ -90,6 +90,11 @@ impl SimDisk {
         self.state().plan.failing_lists += 1;
     }
 
+    /// Lets one listing succeed before the planned failures.
+    pub fn pass_list(&self) {
+        self.state().plan.passing_lists += 1;
+    }
+
     /// Makes the next deletion of a file fail.
     pub fn fail_removal(&self) {
         self.state().plan.failing_removals += 1;

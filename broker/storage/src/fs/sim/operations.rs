@@ -138,7 +138,9 @@ impl FileSystem for SimDisk {
     fn list(&self, path: &Path) -> io::Result<Vec<PathBuf>> {
         let mut state = self.running()?;
         state.meet_open(path)?;
-        if state.plan.failing_lists > 0 {
+        if state.plan.passing_lists > 0 {
+            state.plan.passing_lists -= 1;
+        } else if state.plan.failing_lists > 0 {
             state.plan.failing_lists -= 1;
             state.stats.lists_failed += 1;
             return Err(io::Error::other("planned failure of a list"));

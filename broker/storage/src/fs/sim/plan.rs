@@ -17,6 +17,8 @@ pub(super) struct Plan {
     pub(super) failing_writes: BTreeSet<u64>,
     pub(super) crash_at_sync: Option<u64>,
     pub(super) crash_at_write: Option<u64>,
+    /// They come before the failing listings.
+    pub(super) passing_lists: u64,
     pub(super) failing_lists: u64,
     pub(super) failing_removals: u64,
     pub(super) refuses_next_length: bool,
@@ -47,6 +49,7 @@ impl fmt::Debug for Plan {
             .field("failing_writes", &self.failing_writes)
             .field("crash_at_sync", &self.crash_at_sync)
             .field("crash_at_write", &self.crash_at_write)
+            .field("passing_lists", &self.passing_lists)
             .field("failing_lists", &self.failing_lists)
             .field("failing_removals", &self.failing_removals)
             .field("refuses_next_length", &self.refuses_next_length)

@@ -42,6 +42,8 @@ fn truncation_fails_if_a_later_snapshot_stays() {
     for fault in [SimDisk::fail_list, SimDisk::fail_removal] {
         let mut it = Fixture::of_three_segments();
         it.reader().segments().get(0).unwrap().checksums().remove().unwrap();
+        // The first listing looks for the marks of rewritten segments.
+        it.disk.pass_list();
         // Other files are removed, too.
         (0..10).for_each(|_| fault(&it.disk));
         let error = it.log().start_over(offset(0), &[], NOW).unwrap_err().to_string();
