@@ -20,7 +20,7 @@ pub(crate) enum Hiding {
     Expired,
     /// The store lacks their objects.
     Missing,
-    /// Only a catalog that is not adopted lists them.
+    /// The store has their objects, but the continued head does not list them.
     Abandoned,
 }
 
@@ -76,34 +76,66 @@ impl Continued {
         (!offsets.is_empty()).then_some(HiddenRange { topic, partition: self.at, offsets, cause })
     }
 
-    /// The records of the cluster below the catalog's log start. Only this broker's replica can show that they are young.
+    /// The records of the cluster below the catalog's log start. They count as expired only if that can be shown.
     pub(crate) async fn own_records(
         &self,
         image: &Image,
         table: &Table,
+        objects: &Objects,
         now: TimestampMs,
     ) -> Option<HiddenRange> {
         image.partition(self.at)?;
         let reader = table.get(self.at).ok().map(|partition| partition.reader().clone());
-        let own_start = image.tiering().head(self.at).map(|head| head.log_start);
-        let offsets =
-            own_start.or(reader.as_ref().map(LogReader::local_start))?..self.head.log_start;
-        let mut newest = TimestampMs::NONE;
-        if let Some(reader) = reader.filter(|_| !offsets.is_empty()) {
-            let local = offsets.start.max(reader.local_start())..offsets.end.min(reader.log_end());
-            if !local.is_empty() {
-                let found = run_blocking(move || reader.max_timestamp(local)).await;
-                newest =
-                    found.map_or(now, |found| found.map_or(TimestampMs::NONE, |it| it.timestamp));
+        let own = image.tiering().head(self.at);
+        let start =
+            own.map(|head| head.log_start).or(reader.as_ref().map(LogReader::local_start))?;
+        let stored_end = own.map_or(start, |head| head.remote_end);
+        let own_end = reader.as_ref().map(|reader| reader.log_end().max(stored_end));
+        let end = own_end.map_or(self.head.log_start, |end| end.min(self.head.log_start));
+        let hidden = self.hides(start..end, Hiding::Deleted)?;
+        let local = reader.as_ref().map(|it| start.max(it.local_start())..end.min(it.log_end()));
+        let mut newest = None;
+        if let Some((reader, local)) = reader.zip(local.clone()).filter(|it| !it.1.is_empty()) {
+            let found = run_blocking(move || reader.max_timestamp(local)).await;
+            newest = found.ok().flatten().map(|found| found.timestamp);
+        } else if let Some(chain) = own.and_then(|head| Chain::of(self.at, &head)) {
+            match objects.find(&chain, end.min(stored_end).plus(-1)).await {
+                Ok(trailer) => newest = Some(trailer.object.newest()),
+                // Without a replica here, the disks of other brokers may have the records.
+                Err(RemoteError::Damaged { .. })
+                    if local.is_some() && !self.has_objects(objects, start..end).await =>
+                {
+                    return self.hides(start..end, Hiding::Missing);
+                }
+                Err(_) => {}
             }
         }
-        let RetentionLimits { ms, bytes } = self.retention;
-        let is_expired = ms.is_some_and(|ms| now.since(newest) > ms)
-            || bytes.is_some_and(|bytes| self.head.uploaded_bytes >= bytes);
-        self.hides(offsets, if is_expired { Hiding::Expired } else { Hiding::Deleted })
+        let is_old =
+            self.retention.ms.zip(newest).is_some_and(|(ms, newest)| now.since(newest) > ms);
+        let is_expired = is_old || self.fills_its_limit(objects).await;
+        Some(if is_expired { HiddenRange { cause: Hiding::Expired, ..hidden } } else { hidden })
     }
 
-    /// The records in the store that retention deletes at once, and those whose objects are missing.
+    /// Whether the store may have an object that ends within these offsets.
+    async fn has_objects(&self, objects: &Objects, offsets: Range<Offset>) -> bool {
+        let names = object_names(&**objects.store(), self.at).await.ok();
+        names.is_none_or(|names| names.iter().any(|name| offsets.contains(&name.end.plus(-1))))
+    }
+
+    /// Whether the remaining objects alone have the size of `retention.bytes`.
+    async fn fills_its_limit(&self, objects: &Objects) -> bool {
+        let Some((limit, chain)) = self.retention.bytes.zip(Chain::of(self.at, &self.head)) else {
+            return self.retention.bytes == Some(0);
+        };
+        objects.oldest(&chain).await.is_ok_and(|oldest| oldest.bytes() >= limit)
+    }
+
+    pub(crate) fn chain(&self) -> Option<Chain> {
+        Chain::of(self.at, &self.head)
+    }
+
+    /// The records in the store that retention deletes at once, those whose objects are missing, and those beyond
+    /// the remote end.
     pub(crate) async fn stored_records(
         &self,
         objects: &Objects,
@@ -121,16 +153,16 @@ impl Continued {
         }
         let mut hidden =
             Vec::from_iter(self.hides(self.head.log_start..head.log_start, Hiding::Expired));
-        if head.last.is_some() {
-            let mut covered_end = head.log_start;
-            for name in object_names(&**objects.store(), self.at).await? {
-                hidden.extend(
-                    self.hides(covered_end..name.first.min(head.remote_end), Hiding::Missing),
-                );
-                covered_end = covered_end.max(name.end);
-            }
-            hidden.extend(self.hides(covered_end..head.remote_end, Hiding::Missing));
+        let mut names = object_names(&**objects.store(), self.at).await?;
+        names.retain(|name| head.seams.admit(name));
+        let mut covered_end = head.log_start;
+        for name in &names {
+            hidden
+                .extend(self.hides(covered_end..name.first.min(head.remote_end), Hiding::Missing));
+            covered_end = covered_end.max(name.end);
         }
+        hidden.extend(self.hides(covered_end..head.remote_end, Hiding::Missing));
+        hidden.extend(self.hides(head.remote_end..covered_end, Hiding::Abandoned));
         Ok(hidden)
     }
 }

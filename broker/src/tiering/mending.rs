@@ -3,8 +3,8 @@
 //! | the object | what is stored |
 //! |---|---|
 //! | is missing or damaged, and the disk has all its records | the same object, under its name |
-//! | is missing, and the disk has only its later records | those records, under its name |
-//! | is damaged, and the disk has only its later records | the same, but only if the damage is in them |
+//! | is missing or has no trailer, and the disk has only its later records | those records, under its name |
+//! | has a damaged block, and also records that the disk lacks | the same object, with that block from the disk |
 //! | has no known name, because its list is lost, too | new objects, once the suspicion has its own leader epoch |
 //!
 //! The records below the remote end never change, so a late or repeated write does no harm. The heads
@@ -12,7 +12,7 @@
 
 use thalweg_protocol::Offset;
 use thalweg_remote::{Chain, Depth, Objects, RemoteError};
-use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectRef};
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectRef, Trailer};
 
 use super::led::Led;
 use super::uploads::BuildOrder;
@@ -82,6 +82,14 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
             log_start: chain.log_start,
             limits: self.limits,
         };
+        let local_start = self.led.partition.reader().local_start();
+        match self.objects.stored_trailer(chain.partition, object).await {
+            Ok(trailer) if has_records_below(&trailer, chain, local_start) => {
+                return self.replace_blocks(&trailer, local_start, order).await;
+            }
+            Err(RemoteError::Store(error)) => return Err(error.to_string()),
+            _ => {}
+        }
         if !object.is_hole() {
             let indexes_keys = object.batch_bytes + u64::from(object.trailer_bytes) < object.bytes;
             order.limits = ObjectLimits { bytes_max: usize::MAX, indexes_keys, ..self.limits };
@@ -105,6 +113,36 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
         }
         Ok(stored)
     }
+
+    /// Replaces the damaged blocks that have records from `local_start` on. Returns 1 if there were any.
+    async fn replace_blocks(
+        &self,
+        trailer: &Trailer,
+        local_start: Offset,
+        order: BuildOrder,
+    ) -> Result<u64, String> {
+        let limits = ObjectLimits { bytes_max: usize::MAX, indexes_keys: false, ..self.limits };
+        let mut stored = 0;
+        for entry in trailer.blocks_from(local_start) {
+            match self.objects.block(trailer, entry).await {
+                Err(RemoteError::Damaged { .. }) => {}
+                Err(error) => return Err(error.to_string()),
+                Ok(_) => continue,
+            }
+            let offsets = entry.offsets.clone();
+            let built = (self.rebuild)(BuildOrder { offsets, limits, ..order.clone() }).await?;
+            let length = usize::try_from(built.object.batch_bytes).unwrap_or_default();
+            let replaced = self.objects.replace_block(trailer, entry, built.bytes.slice(..length));
+            replaced.await.map_err(|error| error.to_string())?;
+            stored = 1;
+        }
+        Ok(stored)
+    }
+}
+
+fn has_records_below(trailer: &Trailer, chain: &Chain, local_start: Offset) -> bool {
+    let first = trailer.blocks_from(chain.log_start).iter().find(|entry| !entry.is_lost());
+    first.is_some_and(|first| first.offsets.start.max(chain.log_start) < local_start)
 }
 
 fn unreadable(offset: Offset) -> String {

@@ -12,7 +12,7 @@
 
 use thalweg_protocol::{Offset, TimestampMs};
 
-use crate::object::ObjectRef;
+use crate::object::{ObjectRef, Seams};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Head {
@@ -31,6 +31,7 @@ pub struct Head {
     /// The remote end in the catalog that was written last.
     pub saved_end: Offset,
     pub suspicion: Option<Suspicion>,
+    pub seams: Seams,
 }
 
 /// A report that the store may lack objects. The disks keep all their records until the leader has
@@ -57,6 +58,7 @@ impl Head {
             begun_end: Offset::ZERO,
             saved_end: Offset::ZERO,
             suspicion: None,
+            seams: Seams::NONE,
         }
     }
 

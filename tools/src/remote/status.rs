@@ -11,6 +11,8 @@ use crate::connect::Connect;
 use crate::console::Console;
 use crate::table::Table;
 
+const HOUR_MS: u64 = 3_600_000;
+
 /// Options of `thalweg remote status`.
 #[derive(Debug, Args)]
 pub(crate) struct StatusArgs {
@@ -40,6 +42,8 @@ impl StatusArgs {
             console.line(&format!("sweep: deleted {deleted} {} ago", age(sweep.age_ms)))?;
         }
         if let Some(left) = status.hold_ms {
+            // A hold of seven days must not begin as six days.
+            let left = if left > HOUR_MS { left.next_multiple_of(HOUR_MS) } else { left };
             console.line(&format!(
                 "hold: after the take-over, no object is deleted for another {}",
                 age(left)

@@ -14,7 +14,11 @@ use bytes::Bytes;
 use thalweg_base::config::TopicOverrides;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::EPOCHS_SKIPPED;
-use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
+use thalweg_protocol::{
+    BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition,
+};
+use thalweg_storage::Head;
+use thalweg_storage::object::{PendingMarker, Seam};
 
 use super::partition_draft::PartitionDraft;
 use super::placement::{Placement, index};
@@ -45,6 +49,8 @@ fields! {
         pub discard_local: bool,
         /// An older catalog that takes the place of the newest catalog.
         pub chosen: Option<(CatalogName, Bytes)> = since 6 else None,
+        /// Those that the objects show, for an adopted catalog without pending markers.
+        pub pending_markers: Vec<(TopicPartition, Vec<PendingMarker>)> = since 6 else Vec::new(),
     }
 
     /// The effect of an [`AttachOrder`].
@@ -107,6 +113,7 @@ pub(crate) fn attach(
         let passed_over = passed_over.and_then(|(name, bytes)| Catalog::decode(*name, bytes).ok());
         let catalogs: Vec<_> = catalog.into_iter().chain(passed_over).collect();
         plan.change_partitions(|_| true, |_, topic, draft| skip_epochs(topic, &catalogs, draft))?;
+        plan.add(mark_seams(plan.image(), order))?;
         let with_heads: Vec<_> = plan.image().tiering().heads().map(|(at, _)| at).collect();
         plan.add(heads::suspect(plan.image(), &with_heads, false))?;
         let claim = StoreClaim {
@@ -120,6 +127,20 @@ pub(crate) fn attach(
     let partitions: usize = plan.image().tiered_topics().map(|it| it.partitions.len()).sum();
     attachment.partitions = u32::try_from(partitions).unwrap_or(u32::MAX);
     Ok((plan.into_records(), attachment))
+}
+
+/// Notes in each head where its objects continue, and adds the pending markers that the catalog lacks.
+fn mark_seams(image: &Image, order: &AttachOrder) -> Vec<Record> {
+    let marked = |(at, head): (TopicPartition, Head)| {
+        let last_epoch = head.last.map_or(LeaderEpoch::UNCHECKED, |last| last.name.epoch);
+        let next_epoch = image.partition(at)?.leader_epoch;
+        let seams = head.seams.with(Seam { end: head.remote_end, last_epoch, next_epoch });
+        Some((at, Some(Head { seams, ..head })))
+    };
+    let heads: Vec<_> = image.tiering().heads().filter_map(marked).collect();
+    let mut pending_markers = order.pending_markers.clone();
+    pending_markers.retain(|(at, _)| image.tiering().head(*at).is_some());
+    Vec::from_iter((!heads.is_empty()).then(|| HeadsChanged { heads, pending_markers }.into()))
 }
 
 /// The number of the first catalog after a take-over of a store with this `newest` catalog.

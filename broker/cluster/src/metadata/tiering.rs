@@ -18,9 +18,10 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{
-    BrokerId, Offset, ProducerPair, TimestampMs, TopicId, TopicPartition, encode_struct,
+    BrokerId, LeaderEpoch, Offset, ProducerPair, TimestampMs, TopicId, TopicPartition,
+    encode_struct,
 };
-use thalweg_storage::object::{CATALOG_FOLDER, ObjectRef, PendingMarker};
+use thalweg_storage::object::{CATALOG_FOLDER, ObjectRef, PendingMarker, Seam, Seams};
 use thalweg_storage::{Head, Suspicion};
 
 use super::field::{Field, fields, variants};
@@ -90,9 +91,25 @@ encode_struct! {
         begun_end: Offset,
         saved_end: Offset,
         suspicion: Option<Suspicion> = since 6 else None,
+        seams: Seams = since 6 else Seams::NONE,
     }
+    Seam { end: Offset, last_epoch: LeaderEpoch, next_epoch: LeaderEpoch }
     Suspicion { number: u64, reads_records: bool, has_own_epoch: bool }
     PendingMarker { pair: ProducerPair, marker: Marker }
+}
+
+/// A list.
+impl Field for Seams {
+    const BYTES_MIN: usize = Vec::<Seam>::BYTES_MIN;
+
+    fn encode(&self, writer: &mut Writer) {
+        self.all().collect::<Vec<_>>().encode(writer);
+    }
+
+    fn decode(reader: &mut Reader, field: &'static str) -> Result<Self, DecodeError> {
+        let all = Vec::<Seam>::decode(reader, field)?;
+        Ok(all.into_iter().fold(Self::NONE, |seams, seam| seams.with(seam)))
+    }
 }
 
 /// The same bytes as in the list of an object.

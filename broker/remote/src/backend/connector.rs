@@ -1,7 +1,6 @@
 //! The HTTP client of `object_store`: a pool of connections, and a guard that allows only known hosts. Follows no redirect.
 
 use std::error::Error;
-use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 

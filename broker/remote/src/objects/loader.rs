@@ -12,7 +12,7 @@ use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::checkpoint::Damage;
 use thalweg_storage::object::{
-    Block, BlockEntry, CATALOG_FOLDER, ObjectName, ObjectRef, Trailer, partition_folder,
+    Block, BlockEntry, CATALOG_FOLDER, ObjectName, ObjectRef, Seams, Trailer, partition_folder,
 };
 
 use super::error::RemoteError;
@@ -29,7 +29,7 @@ pub(super) struct Loader {
     pub(super) store: Arc<dyn Store>,
     trailers: Mutex<Trailers>,
     /// By successor. A listing of a long history takes many requests.
-    predecessors: Mutex<BTreeMap<(TopicPartition, ObjectName), Option<ObjectRef>>>,
+    predecessors: Mutex<BTreeMap<(TopicPartition, Seams, ObjectName), Option<ObjectRef>>>,
 }
 
 /// Drops the trailers that were not used for the longest time.
@@ -105,7 +105,7 @@ impl Loader {
     }
 
     pub(super) fn forget_names(&self, partition: TopicPartition) {
-        self.predecessors.locked().retain(|(other, _), _| *other != partition);
+        self.predecessors.locked().retain(|(other, ..), _| *other != partition);
     }
 
     /// Whether the trailer is loaded or being loaded.
@@ -139,18 +139,19 @@ impl Loader {
     pub(super) async fn predecessor(
         &self,
         partition: TopicPartition,
+        seams: &Seams,
         successor: ObjectName,
     ) -> Result<Option<ObjectRef>, StoreError> {
-        if let Some(known) = self.predecessors.locked().get(&(partition, successor)) {
+        if let Some(known) = self.predecessors.locked().get(&(partition, *seams, successor)) {
             return Ok(*known);
         }
-        let found = names::predecessor(&*self.store, partition, successor).await?;
+        let found = names::predecessor(&*self.store, partition, seams, successor).await?;
         let found = found.map(|trailer| trailer.object);
         let mut known = self.predecessors.locked();
         if known.len() >= PREDECESSORS_MAX {
             known.clear();
         }
-        known.insert((partition, successor), found);
+        known.insert((partition, *seams, successor), found);
         Ok(found)
     }
 }

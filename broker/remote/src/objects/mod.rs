@@ -6,6 +6,7 @@
 mod error;
 mod loader;
 mod names;
+mod pending;
 mod queries;
 mod search;
 mod times;

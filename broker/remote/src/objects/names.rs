@@ -2,11 +2,12 @@
 //!
 //! The store also has objects that were never committed. They have committed records, too, unless
 //! an unclean election or an attachment has replaced those records. So a name counts only if no
-//! later leader has an object at its offsets, and across an attachment only if it fits exactly.
+//! later leader has an object at its offsets, and if the seams of the head admit it. Across an
+//! attachment without a seam, as by release 0.3.0, it counts only if it fits exactly.
 
 use thalweg_protocol::mirror::EPOCHS_SKIPPED;
 use thalweg_protocol::{Offset, TopicPartition};
-use thalweg_storage::object::{FOOTER_BYTES, ObjectName, Trailer, partition_folder};
+use thalweg_storage::object::{FOOTER_BYTES, ObjectName, Seams, Trailer, partition_folder};
 
 use crate::store::{Cause, Part, Store, StoreError};
 
@@ -23,12 +24,13 @@ pub async fn object_names(
 pub(super) async fn predecessor(
     store: &dyn Store,
     partition: TopicPartition,
+    seams: &Seams,
     successor: ObjectName,
 ) -> Result<Option<Trailer>, StoreError> {
     let mut names = object_names(store, partition).await?;
-    names.retain(|name| name.epoch <= successor.epoch);
+    names.retain(|name| name.epoch <= successor.epoch && seams.admit(name));
     names.sort_by_key(|name| (name.end, name.epoch));
-    for name in names.iter().rev().filter(|name| may_precede(name, &successor)) {
+    for name in names.iter().rev().filter(|name| may_precede(name, &successor, seams)) {
         let replaces = |other: &ObjectName| other.epoch > name.epoch && overlap(other, name);
         if !names.iter().any(replaces)
             && let Some(trailer) = trailer_by_name(store, partition, *name).await?
@@ -39,9 +41,10 @@ pub(super) async fn predecessor(
     Ok(None)
 }
 
-fn may_precede(name: &ObjectName, successor: &ObjectName) -> bool {
+fn may_precede(name: &ObjectName, successor: &ObjectName, seams: &Seams) -> bool {
     let is_same_owner = successor.epoch.get() - name.epoch.get() < EPOCHS_SKIPPED;
-    name.end == successor.first || (name.end < successor.first && is_same_owner)
+    let is_same_history = is_same_owner || seams.part(name.epoch, successor.epoch);
+    name.end == successor.first || (name.end < successor.first && is_same_history)
 }
 
 fn overlap(one: &ObjectName, other: &ObjectName) -> bool {

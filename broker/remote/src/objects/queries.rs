@@ -71,6 +71,47 @@ impl Objects {
         stored
     }
 
+    /// Replaces the bytes of a damaged block, and keeps all other bytes of its object.
+    pub async fn replace_block(
+        &self,
+        trailer: &Trailer,
+        entry: &BlockEntry,
+        bytes: Bytes,
+    ) -> Result<(), RemoteError> {
+        let key = trailer.object.name.key(trailer.partition);
+        let damaged = |problem: &str| RemoteError::Damaged {
+            key: key.clone(),
+            offsets: entry.offsets.clone(),
+            problem: problem.to_owned(),
+        };
+        Block::new(trailer, entry, bytes.clone())
+            .map_err(|_| damaged("the disk does not have all batches of its damaged block"))?;
+        let read = self.store().get(&key, Part::All).await?.bytes;
+        let mut object = read.to_vec();
+        let is_whole = object.len() as u64 == trailer.object.bytes;
+        let start = usize::try_from(entry.range.start).unwrap_or(usize::MAX);
+        let block = object.get_mut(start..).and_then(|rest| rest.get_mut(..bytes.len()));
+        block
+            .filter(|_| is_whole)
+            .ok_or_else(|| damaged("it has another size"))?
+            .copy_from_slice(&bytes);
+        // A read with wrong bits must not become the object.
+        if self.store().get(&key, Part::All).await?.bytes != read {
+            return Err(damaged("two reads of it differ"));
+        }
+        self.store().put(&key, object.into(), Condition::Always).await?;
+        self.block(trailer, entry).await.map(drop)
+    }
+
+    /// Reads the trailer from the store, never from a cache.
+    pub async fn stored_trailer(
+        &self,
+        partition: TopicPartition,
+        object: &ObjectRef,
+    ) -> Result<Trailer, RemoteError> {
+        load_trailer(&**self.store(), partition, object).await
+    }
+
     /// The list that the next object gets.
     pub async fn list_after(&self, chain: &Chain) -> Result<ObjectList, RemoteError> {
         if chain.last.name.first <= chain.log_start {
@@ -80,7 +121,9 @@ impl Objects {
         match load_trailer(&**self.store(), chain.partition, &chain.last).await {
             // Damaged objects must not stop all later uploads. A list may begin at any object.
             Err(RemoteError::Damaged { .. }) => {
-                let before = predecessor(&**self.store(), chain.partition, chain.last.name).await?;
+                let before =
+                    predecessor(&**self.store(), chain.partition, &chain.seams, chain.last.name)
+                        .await?;
                 let before = before.filter(|it| it.object.name.end == chain.last.name.first);
                 Ok(before.map(|trailer| trailer.list()).unwrap_or_default().with(chain.last))
             }
@@ -170,11 +213,7 @@ impl Objects {
         block.await.map_err(|error| error.into_read_error(read.from))?.read(read)
     }
 
-    pub(crate) async fn block(
-        &self,
-        trailer: &Trailer,
-        entry: &BlockEntry,
-    ) -> Result<Block, RemoteError> {
+    pub async fn block(&self, trailer: &Trailer, entry: &BlockEntry) -> Result<Block, RemoteError> {
         self.loader.block(trailer, entry).await
     }
 

@@ -5,7 +5,7 @@
 
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use thalweg_storage::Head;
-use thalweg_storage::object::{ListEntry, ObjectRef};
+use thalweg_storage::object::{ListEntry, ObjectRef, Seams};
 
 use super::error::RemoteError;
 use super::loader::Loader;
@@ -16,12 +16,13 @@ pub struct Chain {
     pub partition: TopicPartition,
     pub log_start: Offset,
     pub last: ObjectRef,
+    pub seams: Seams,
 }
 
 impl Chain {
     /// The objects of a head; `None` if it has none.
     pub fn of(partition: TopicPartition, head: &Head) -> Option<Self> {
-        Some(Self { partition, log_start: head.log_start, last: head.last? })
+        Some(Self { partition, log_start: head.log_start, last: head.last?, seams: head.seams })
     }
 
     pub(crate) fn contains(&self, offset: Offset) -> bool {
@@ -38,6 +39,7 @@ const fn unlisted(first: Offset, last: ObjectRef) -> ListEntry {
 pub(super) struct Walk<'a> {
     loader: &'a Loader,
     partition: TopicPartition,
+    seams: Seams,
     from: Offset,
     /// Objects with only older records are skipped.
     time: TimestampMs,
@@ -53,7 +55,15 @@ impl<'a> Walk<'a> {
         let (from, time) = (from.max(chain.log_start), TimestampMs::new(i64::MIN));
         let ahead = chain.contains(from).then(|| unlisted(chain.log_start, chain.last));
         let ahead = ahead.into_iter().collect();
-        Self { loader, partition: chain.partition, from, time, is_strict: false, ahead }
+        Self {
+            loader,
+            partition: chain.partition,
+            seams: chain.seams,
+            from,
+            time,
+            is_strict: false,
+            ahead,
+        }
     }
 
     pub(super) fn since(self, time: TimestampMs) -> Self {
@@ -128,7 +138,7 @@ impl<'a> Walk<'a> {
         from: Offset,
         successor: &ObjectRef,
     ) -> Result<Vec<ListEntry>, RemoteError> {
-        let found = self.loader.predecessor(self.partition, successor.name).await?;
+        let found = self.loader.predecessor(self.partition, &self.seams, successor.name).await?;
         let found = found.filter(|object| object.name.end > from);
         let found_end = found.map_or(from, |object| object.name.end);
         let hole =

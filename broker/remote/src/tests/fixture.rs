@@ -12,7 +12,9 @@ use thalweg_protocol::{
     ProducerPair, Sequence, TimestampMs, TopicId, TopicPartition, TransactionNumber,
 };
 use thalweg_storage::fs::sim::SimDisk;
-use thalweg_storage::object::{BlockRead, BuiltObject, ObjectLimits, ObjectList, ObjectRequest};
+use thalweg_storage::object::{
+    BlockRead, BuiltObject, ObjectLimits, ObjectList, ObjectRequest, Seams,
+};
 use thalweg_storage::{
     CheckedBatch, Log, LogDir, LogDirOptions, LogOptions, OpenFiles, Owner, PartitionMetadata,
     ReadError,
@@ -153,7 +155,12 @@ impl Fixture {
 
     pub(super) fn chain(&self, log_start: i64) -> Chain {
         let last = self.built.last().unwrap();
-        Chain { partition: last.partition, log_start: Offset::new(log_start), last: last.object }
+        Chain {
+            partition: last.partition,
+            log_start: Offset::new(log_start),
+            last: last.object,
+            seams: Seams::NONE,
+        }
     }
 
     /// A cache on the runtime of the test.

@@ -10,7 +10,7 @@ use thalweg_storage::object::{BlockRead, ObjectRequest};
 use thalweg_storage::{FileKind, FileName};
 
 use super::fixture::{Fixture, NOW, next_good, now, read_from};
-use crate::Objects;
+use crate::{Chain, Objects};
 
 fn with_transactions() -> Fixture {
     let mut fixture = Fixture::new();
@@ -115,7 +115,7 @@ fn any_missing_objects_leave_the_others_readable() {
     for seed in 0..20 {
         let mut rng = fastrand::Rng::with_seed(seed);
         // The last objects, and those that end a collapsed list, have the lists that readers need.
-        let mut missing = BTreeSet::from_iter((0..rng.usize(..10)).map(|_| rng.usize(..600)));
+        let mut missing: BTreeSet<_> = (0..rng.usize(..10)).map(|_| rng.usize(..600)).collect();
         for end in [256, 512, 600] {
             missing.extend(end - rng.usize(..4)..end);
         }
@@ -130,7 +130,7 @@ fn any_missing_objects_leave_the_others_readable() {
                 Ok(read) => assert_eq!(read.next(), name.end, "seed {seed}"),
                 Err(error) => {
                     assert!(missing.contains(&index), "seed {seed}: {error}");
-                    let next = (index..).find(|it| !missing.contains(it)).unwrap();
+                    let next = (index..=600).find(|it| !missing.contains(it)).unwrap();
                     assert!(next_good(&error).unwrap() <= i64::try_from(2 * next).unwrap());
                 }
             }
@@ -152,6 +152,16 @@ fn object_names_the_markers_that_lie_beyond_it() {
     assert_eq!(pending(5), [(4, Marker::Abort), (5, Marker::Commit)]);
     assert_eq!(pending(6), [(5, Marker::Commit)]);
     assert_eq!(pending(7), []);
+    for index in [0, 3, 5, 6, 7] {
+        let chain = Chain { last: fixture.built[index].object, ..fixture.chain(0) };
+        let found = now(fixture.objects.find_pending_markers(&chain)).unwrap();
+        let known = &fixture.built[index].pending_markers;
+        // The search ends at a block without transactions.
+        assert!(
+            found.iter().all(|it| known.contains(it)) && found.is_empty() == known.is_empty(),
+            "object {index}"
+        );
+    }
 }
 
 #[test]

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
+use futures_util::{FutureExt, StreamExt, stream};
 use thalweg_protocol::native::{
     AttachRemoteRequest, AttachRemoteResponse, HiddenRecords, ReplacedRecords,
 };
-use thalweg_remote::{Cause, Objects, Part, Store};
+use thalweg_remote::{Cause, Chain, Objects, Part, Store};
 use tokio::time::{Instant, timeout_at};
 
 use super::schemas::{Restoration, restore_schemas};
@@ -16,7 +16,9 @@ use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::native_fields::{count, millis};
 use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdict};
 use crate::cluster::request::AttachStore;
-use crate::cluster::{AttachOrder, Attachment, Catalog, CatalogName, KnownCatalog, Refusal};
+use crate::cluster::{
+    AttachOrder, Attachment, Catalog, CatalogName, KnownCatalog, Refusal, WITNESSES_SINCE,
+};
 use crate::tiering::{Continued, HiddenRange, Hiding, abandoned_ranges, newest_catalog};
 
 /// The partitions whose objects are listed at a time.
@@ -113,7 +115,7 @@ struct Attach<'a> {
 }
 
 impl Attach<'_> {
-    async fn run(&self, order: AttachOrder) -> Result<AttachRemoteResponse, Failure> {
+    async fn run(&self, mut order: AttachOrder) -> Result<AttachRemoteResponse, Failure> {
         let plan = self.ask_controller(order.clone(), true).await?;
         if !plan.is_changed {
             return Ok(response(plan, Vec::new()));
@@ -135,24 +137,34 @@ impl Attach<'_> {
         let mut hidden = Vec::new();
         let mut restoration = Restoration::default();
         if let Some(catalog) = &adopted {
-            for partition in &continued {
-                hidden.extend(partition.own_records(&image, &self.services.table, now).await);
-            }
+            let table = &self.services.table;
+            let checks: Vec<_> = continued
+                .iter()
+                .map(|it| it.own_records(&image, table, self.objects, now))
+                .collect();
+            let checks = stream::iter(checks).buffered(PARTITIONS_AT_ONCE).collect::<Vec<_>>();
+            hidden.extend(in_time(self.timeout, checks.map(Ok)).await?.into_iter().flatten());
             if !order.discard_local {
                 check_none_is_deleted(&hidden)?;
             }
             let store = &**self.objects.store();
-            let restore = restore_schemas(self.services, store, self.validate_only, self.timeout);
+            let restore =
+                restore_schemas(self.services, store, catalog, self.validate_only, self.timeout);
             restoration = in_time(self.timeout, restore).await?;
             restoration
                 .warnings
                 .extend((!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned()));
+            if catalog.image().metadata_version() < WITNESSES_SINCE && !self.validate_only {
+                restoration.warnings.extend(self.add_pending_markers(&continued, &mut order).await);
+            }
         }
         let Restoration { versions, mut warnings } = restoration;
         if let Some(newest) = decode(order.newest.as_ref()).filter(|_| order.take_over) {
             hidden.extend(abandoned_ranges(&newest, &continued));
         }
         warnings.extend(self.add_stored_ranges(&continued, &mut hidden).await);
+        // A cluster that only reads the store gives no object up.
+        hidden.retain(|range| order.take_over || range.cause != Hiding::Abandoned);
         let hold = self.services.config.tiering.take_over_hold_ms.duration();
         let hold_ms = if order.take_over { millis(hold) } else { 0 };
         let attachment =
@@ -175,6 +187,32 @@ impl Attach<'_> {
             .metadata
             .execute(AttachStore { order, validate_only }, self.timeout)
             .await?)
+    }
+
+    /// Uses at most a third of the request's time, and returns a warning if that leaves partitions out.
+    async fn add_pending_markers(
+        &self,
+        continued: &[Continued],
+        order: &mut AttachOrder,
+    ) -> Option<String> {
+        let search =
+            async |chain: Chain| (chain.partition, self.objects.find_pending_markers(&chain).await);
+        let searches: Vec<_> = continued.iter().filter_map(Continued::chain).map(search).collect();
+        let mut unknown = searches.len();
+        let mut searches = stream::iter(searches).buffer_unordered(PARTITIONS_AT_ONCE);
+        while let Ok(Some((at, found))) =
+            timeout_at(self.began + self.timeout / 3, searches.next()).await
+        {
+            let Ok(markers) = found else { continue };
+            unknown -= 1;
+            order.pending_markers.extend((!markers.is_empty()).then_some((at, markers)));
+        }
+        (unknown > 0).then(|| {
+            format!(
+                "the last objects of {unknown} of the partitions could not be read in time; if they end within a transaction, later \
+                 backups and standbys take that transaction for open"
+            )
+        })
     }
 
     /// Uses at most half of the request's time, and returns a warning if that leaves partitions out.
@@ -235,6 +273,15 @@ fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemot
         end: it.end,
     });
     hidden.sort_by_key(|range| (range.topic.clone(), range.partition, range.offsets.start));
+    // The newest catalog and the names of the objects may show the same range.
+    hidden.dedup_by(|next, kept| {
+        let is_same = (next.partition, next.cause) == (kept.partition, kept.cause);
+        let overlaps = is_same && next.offsets.start <= kept.offsets.end;
+        if overlaps {
+            kept.offsets.end = kept.offsets.end.max(next.offsets.end);
+        }
+        overlaps
+    });
     let hidden = hidden.into_iter().map(|range| HiddenRecords {
         topic: range.topic.to_string(),
         partition: range.partition.partition,

@@ -9,9 +9,12 @@ use thalweg_remote::Store;
 use super::store::store_failed;
 use crate::api::registry::{create_topic, leadership};
 use crate::api::{Failure, Services};
-use crate::cluster::Refusal;
+use crate::cluster::{Catalog, Refusal};
 use crate::coordinator::RegistryError;
 use crate::tiering::{StoredSchemas, schemas_key};
+
+const OTHER_REGISTRY_WARNING: &str = "the cluster of the catalog had schemas, but the store has none. Its records are decoded \
+    with this cluster's schemas of the same ids, which is wrong unless you have imported them from that cluster";
 
 /// The part of the schemas in an attachment.
 #[derive(Debug, Default)]
@@ -25,6 +28,7 @@ pub(super) struct Restoration {
 pub(super) async fn restore_schemas(
     services: &Services,
     store: &dyn Store,
+    catalog: &Catalog,
     validate_only: bool,
     timeout: Duration,
 ) -> Result<Restoration, Failure> {
@@ -39,7 +43,13 @@ pub(super) async fn restore_schemas(
     let mut restoration = Restoration { versions: 0, warnings: damaged.collect() };
     let mut images = services.metadata.subscribe();
     let topic = images.borrow().topic_named(SCHEMAS_TOPIC).cloned();
-    let Some(stored) = registry.map(Arc::new) else { return Ok(restoration) };
+    let Some(stored) = registry.map(Arc::new) else {
+        let former = catalog.image().topic_named(SCHEMAS_TOPIC);
+        if former.zip(topic).is_some_and(|(former, own)| former.id != own.id) {
+            restoration.warnings.push(OTHER_REGISTRY_WARNING.to_owned());
+        }
+        return Ok(restoration);
+    };
     match topic {
         Some(topic) if !topic.is_registry() || topic.is_mirror() => {
             let warning = "the schemas in the store are not restored, because _schemas is a mirror or belongs to another registry";

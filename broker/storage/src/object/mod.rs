@@ -17,6 +17,7 @@ mod list;
 mod name;
 mod pending;
 mod reference;
+mod seams;
 mod trailer;
 
 pub use block::{Block, BlockRead};
@@ -25,6 +26,7 @@ pub use keys::{KeyBucket, ObjectKeys};
 pub use list::{ListEntry, ObjectList};
 pub use name::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER, partition_folder};
 pub use reference::ObjectRef;
+pub use seams::{Seam, Seams};
 pub use trailer::{BlockEntry, FOOTER_BYTES, Trailer};
 
 pub use crate::producer::PendingMarker;

@@ -41,17 +41,20 @@ impl Unmarked {
 
     /// Leaves out the transactions whose outcome is unknown.
     pub(super) fn markers(&self, trailer: &Trailer) -> Vec<PendingMarker> {
-        let end = trailer.object.name.end;
-        let outcome = |id: ProducerId| {
-            let is_doubted = trailer.doubts.iter().any(|it| it.producer == id && it.end > end);
-            let is_aborted =
-                trailer.aborts.iter().any(|it| it.producer == id && it.marker_offset >= end);
-            (!is_doubted).then_some(if is_aborted { Marker::Abort } else { Marker::Commit })
-        };
         let markers = self.0.iter().filter_map(|(&id, &(epoch, known))| {
-            let marker = known.or_else(|| outcome(id))?;
+            let marker = known.or_else(|| trailer.outcome_at_end(id))?;
             Some(PendingMarker { pair: ProducerPair { id, epoch }, marker })
         });
         markers.collect()
+    }
+}
+
+impl Trailer {
+    /// The outcome of the producer's transaction that has no marker in this object; `None` if it is unknown.
+    pub fn outcome_at_end(&self, id: ProducerId) -> Option<Marker> {
+        let end = self.object.name.end;
+        let is_doubted = self.doubts.iter().any(|it| it.producer == id && it.end > end);
+        let is_aborted = self.aborts.iter().any(|it| it.producer == id && it.marker_offset >= end);
+        (!is_doubted).then_some(if is_aborted { Marker::Abort } else { Marker::Commit })
     }
 }

@@ -226,7 +226,7 @@ impl World {
             newest,
             take_over,
             discard_local: true,
-            chosen: None,
+            ..AttachOrder::default()
         };
         if self.request(&ControllerRequest::AttachStore { order, validate_only: false })? {
             self.totals.note(Occurrence::Attachment, 1);

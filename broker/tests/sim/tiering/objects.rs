@@ -10,7 +10,7 @@ use thalweg_protocol::batch::{AbortFilter, BatchReader};
 use thalweg_protocol::{AbortedTransaction, Isolation, Offset, ProducerId, TopicPartition};
 use thalweg_remote::{Chain, Objects};
 use thalweg_storage::Head;
-use thalweg_storage::object::{BlockRead, ObjectRef};
+use thalweg_storage::object::{BlockRead, ObjectRef, Seams};
 
 use super::bucket::Bucket;
 use crate::invariants::{CheckResult, Invariants, ensure};
@@ -101,8 +101,10 @@ impl StoredObjects {
         committed: &[Record],
     ) -> Result<Option<Record>, String> {
         let (name, mut last) = (object.name, None);
-        let (chain, mut from) =
-            (Chain { partition: at, log_start: name.first, last: object }, name.first);
+        let (chain, mut from) = (
+            Chain { partition: at, log_start: name.first, last: object, seams: Seams::NONE },
+            name.first,
+        );
         while from < name.end && !object.is_lost() {
             let (below, isolation) = (name.end, Isolation::ReadCommitted);
             let read = BlockRead { from, bytes_max: 1 << 20, below, at_least_one: true, isolation };

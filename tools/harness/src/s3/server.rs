@@ -208,6 +208,7 @@ struct Uplink<'a> {
 }
 
 impl Read for Uplink<'_> {
+    #[expect(clippy::disallowed_methods, reason = "a slow link takes real time")]
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length_max = self.shared.state().uplink.map_or(usize::MAX, |_| PIECE_BYTES);
         let length = buffer.len().min(length_max);

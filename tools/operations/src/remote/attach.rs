@@ -76,7 +76,9 @@ impl HiddenRecords {
                 format!("The store lacks {offsets}; only what a disk still has is stored again.")
             }
             "abandoned" => {
-                format!("The cluster continues without {offsets}, which the newest catalog lists.")
+                format!(
+                    "The cluster does not continue the objects with {offsets}, and deletes them after the hold."
+                )
             }
             cause => format!("Readers will not get {offsets}: {cause}."),
         }

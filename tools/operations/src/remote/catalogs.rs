@@ -48,7 +48,7 @@ impl Catalogs {
             Some(format!("{}; {remedy}", catalog.problem.as_ref()?))
         });
         let schemas = self.damaged_schemas.iter().map(|key| {
-            format!("{key} in the store cannot be read; the leader of _schemas stores the schemas again within tiering.sweep_delay_ms")
+            format!("/{key} in the store is damaged or missing; a cluster that has schemas stores them again within tiering.sweep_delay_ms")
         });
         catalogs.chain(schemas).collect()
     }

@@ -85,15 +85,15 @@ pub async fn verify(
         all.damaged.extend(part.damaged);
     }
     all.damaged.sort_by_key(|it| (it.topic.clone(), it.partition, it.start));
-    if !topics.is_empty() {
-        match catalogs(admin).await {
-            Ok(listed) => {
-                all.catalogs = Some(listed.catalogs.len());
-                all.catalog_problems = listed.problems();
-            }
-            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
-            Err(error) => return Err(error.into()),
+    match catalogs(admin).await {
+        Ok(listed) => {
+            all.catalogs = Some(listed.catalogs.len());
+            all.catalog_problems = listed.problems();
         }
+        Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
+        // A cluster without tiered topics needs no store.
+        Err(_) if topics.is_empty() => {}
+        Err(error) => return Err(error.into()),
     }
     all.ok = all.damaged.is_empty() && all.unchecked.is_empty() && all.catalog_problems.is_empty();
     Ok(all)

@@ -286,6 +286,95 @@ fn verify_has_damaged_objects_stored_again() {
 
 #[test]
 #[ignore = "slow: runs real processes"]
+fn mending_keeps_the_blocks_that_only_the_store_has() {
+    let (site, original) = Site::start();
+    let settings =
+        "-c remote.log.copy.disable=true -c segment.bytes=1048576 -c local.retention.bytes=1500000";
+    run(&original, &format!("topic alter events {settings} --yes")).good();
+    let lines: String = (0..5_000).map(|number| format!("{number:01000}") + "\n").collect();
+    original.run_with(&["produce", "events", "--compression", "none"], lines.as_bytes()).good();
+    run(&original, "topic alter events --reset remote.log.copy.disable --yes").good();
+    wait_for(&|line| run(&original, line), "saved_end", 5_000);
+    until_blocking("the first records leave the disk", || {
+        json(&original, "topic describe events")["partitions"][0]["local_start"] != 0
+    });
+    let [key] = &site.objects()[..] else { panic!("vacuous: there are several objects") };
+    let intact = site.content()[key].clone();
+    let mut bytes = intact.to_vec();
+    bytes[intact.windows(8).position(|it| it == b"00004999").unwrap()] ^= 1;
+    site.set_object(key, Some(bytes.into()));
+    run(&original, "remote verify --records").failed(1, &[]);
+    until_blocking("the object is intact", || site.content()[key] == intact);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn objects_of_an_abandoned_history_replace_no_lost_objects() {
+    let (site, mut original) = Site::start();
+    store(&original, 0..2);
+    let copy = site.content();
+    original.run_with(&["produce", "events"], b"x").good();
+    wait_for(&|line| run(&original, line), "saved_end", 3);
+    original.kill();
+    let abandoned = site.objects();
+    for key in site.content().into_keys().filter(|key| key.starts_with("catalog/")) {
+        site.set_object(&key, None);
+    }
+    for (key, bytes) in copy {
+        site.set_object(&key, Some(bytes));
+    }
+    let mut second = site.broker("second", &[]);
+    assert_eq!(hidden(&json(&second, TAKE_OVER)), [json!([2, 3, "abandoned"])]);
+    store(&second, 2..4);
+    second.kill();
+    for key in site.objects().iter().filter(|key| !abandoned.contains(key)) {
+        site.set_object(key, None);
+    }
+
+    let third = site.broker("third", &[]);
+    assert_eq!(hidden(&json(&third, "remote attach --yes")), [json!([2, 4, "missing"])]);
+    assert_eq!(run(&third, "consume events").failed(1, &[]).stdout, "0\n1\n");
+    let second = site.broker("second", &[]);
+    until_blocking("the objects are back", || run(&second, "remote verify").code == 0);
+    move_to_store(&|line| run(&second, line), 4);
+    assert_eq!(values(&second), "0123");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn young_records_in_the_store_are_hidden_only_on_request() {
+    let (site, mut original) = Site::start();
+    run(&original, "topic alter events -c retention.bytes=200 --yes").good();
+    store(&original, 0..6);
+    move_to_store(&|line| run(&original, line), 6);
+    assert_eq!(original.stop(), 0);
+    thalweg_harness::copy_folder(&site.path("original"), &site.path("outdated"));
+    let mut original = site.broker("original", &["tiering.sweep_delay_ms=1h"]);
+    run(&original, "topic delete-records events --before 6 --yes").good();
+    store(&original, 6..7);
+    original.kill();
+    let recover = ["cluster", "recover", "--unsafe-alone", "--yes", "--data-dir"];
+    thalweg_harness::run(thalweg().args(recover).arg(site.path("outdated")), b"").good();
+    run(&site.broker("outdated", &[]), TAKE_OVER).failed(1, &["their retention has not passed"]);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn store_without_its_schemas_is_reported() {
+    let (site, mut original) = Site::start();
+    add_schema(&original, "events-value", "int");
+    store(&original, 0..1);
+    original.kill();
+    for key in site.content().keys().filter(|key| key.starts_with("schemas/")) {
+        site.set_object(key, None);
+    }
+    let next = site.broker("next", &[]);
+    add_schema(&next, "names-value", "string");
+    run(&next, "remote attach --take-over").failed(2, &["had schemas, but the store has none"]);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
 fn older_catalog_replaces_a_damaged_catalog() {
     let (site, mut original) = Site::start();
     store(&original, 0..6);

@@ -5,8 +5,8 @@ use std::fmt::Write;
 use std::path::Path;
 
 use thalweg_broker::cluster::TIERING_SINCE;
-use thalweg_client::{Admin, AlterTopic, NewTopic};
-use thalweg_harness::{program, run};
+use thalweg_client::{Admin, AlterTopic, AttachRemote, Client, NewTopic, Offset, Record};
+use thalweg_harness::{Broker, process, program, run, thalweg};
 
 use super::{old_program, old_version, raise_version, restart};
 use crate::brokers::{BROKERS, Cluster, lead, voters};
@@ -97,4 +97,39 @@ async fn tiering_works_after_an_upgrade() {
     // The client of the earlier release reads from the store, too.
     let read = ["consume", NAME, "--broker", &cluster.addresses(), "--timeout", "1m"];
     assert_eq!(run(program(&old).args(read), b"").good().stdout, lines(0..900));
+}
+
+/// The last object ends between the records of two transactions and the marker of the first.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the earlier release"]
+async fn store_of_the_earlier_release_keeps_its_outcomes() {
+    let bucket = Bucket::start();
+    let mut command =
+        if old_version() >= TIERING_SINCE { program(&old_program()) } else { thalweg() };
+    let (data, any) = (bucket.path("original"), "127.0.0.1:0");
+    process::serve(&mut command, &data, any, any, &bucket.settings(&QUICK));
+    let mut original = Broker::spawn(&mut command, &data);
+    let topic = Topic::create(&original.address, 1).await;
+    let client = Client::builder().bootstrap(&original.address).build().unwrap();
+    let mut first = client.producer().transactional("first").await.unwrap();
+    let mut second = client.producer().transactional("second").await.unwrap();
+    let mut committed = first.begin().await.unwrap();
+    committed.send(Record::to(NAME).value("committed")).await.unwrap();
+    committed.flush().await.unwrap();
+    let mut open = second.begin().await.unwrap();
+    open.send(Record::to(NAME).value("open")).await.unwrap();
+    open.flush().await.unwrap();
+    committed.commit().await.unwrap();
+    topic.until("a catalog lists the record", |it| it.saved_end == Some(Offset::new(1))).await;
+    original.kill();
+
+    let next = bucket.start_broker(&bucket.path("next"), &["topic_defaults.retention.ms=1"]);
+    let topic = Topic::at(&next.address);
+    topic.admin.attach_remote(AttachRemote::new().take_over(true)).await.unwrap();
+    assert_eq!(topic.read(), "committed\n");
+    let (backup, plain) = (bucket.path("backup"), bucket.path("plain"));
+    run(next.command(&["backup", "create"]).arg(&backup), b"").good();
+    let restore = ["backup", "restore", "--without-tiering", "--data-dir"];
+    run(thalweg().args(restore).arg(&plain).arg(&backup), b"").good();
+    assert_eq!(Broker::start(&plain).run(&["consume", NAME]).good().stdout, "committed\n");
 }

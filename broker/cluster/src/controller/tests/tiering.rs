@@ -308,7 +308,7 @@ fn new_cluster_ignores_a_catalog_only_on_request() {
             take_over: true,
             ignore_catalog: true,
             discard_local,
-            chosen: None,
+            ..AttachOrder::default()
         };
         cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false })
     };

@@ -28,7 +28,7 @@ use thalweg_protocol::{
 };
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
-use thalweg_storage::object::{ObjectName, ObjectRef, PendingMarker};
+use thalweg_storage::object::{ObjectName, ObjectRef, PendingMarker, Seam, Seams};
 use thalweg_storage::{Head, Suspicion};
 
 pub(crate) fn folder() -> PathBuf {
@@ -349,7 +349,9 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
 pub(crate) fn witnesses_kinds() -> Vec<Vec<Record>> {
     let (at, head) = heads()[0];
     let suspicion = Some(Suspicion { number: 15, reads_records: true, has_own_epoch: false });
-    let heads = vec![(at, head.map(|head| Head { suspicion, ..head }))];
+    let (last_epoch, next_epoch) = (LeaderEpoch::new(1), LeaderEpoch::new(2));
+    let seams = Seams::NONE.with(Seam { end: Offset::new(21), last_epoch, next_epoch });
+    let heads = vec![(at, head.map(|head| Head { suspicion, seams, ..head }))];
     let pair = ProducerPair { id: ProducerId::new(16), epoch: ProducerEpoch::new(17) };
     let pending_markers = vec![(at, vec![PendingMarker { pair, marker: Marker::Abort }])];
     let schemas_stored = Some(CatalogName { number: 18, random: 19 });
@@ -382,6 +384,7 @@ fn heads() -> Vec<(TopicPartition, Option<Head>)> {
         begun_end: Offset::new(60),
         saved_end: Offset::new(50),
         suspicion: None,
+        seams: Seams::NONE,
     };
     vec![(at(0), Some(head)), (at(1), Some(Head::at(Offset::new(9)))), (at(1), None)]
 }

@@ -105,6 +105,22 @@ fn shard_and_registry_that_do_not_load_are_listed() {
 }
 
 #[test]
+#[ignore = "slow: restarts a broker"]
+fn failing_compaction_is_listed() {
+    let (folder, mut broker, _) = started();
+    line(&broker, "topic create prices --partitions 1 -c cleanup.policy=compact").good();
+    for _ in 0..3 {
+        broker.run_with(&["produce", "prices", "--key", "apple"], b"1\n").good();
+    }
+    assert_eq!(broker.stop(), 0);
+    damage(&folder.path().join("data"), "prices");
+    let broker = broker.restart();
+    line(&broker, "topic compact prices").failed(1, &[]);
+    let checked = line(&broker, "cluster check --output json").json();
+    assert_eq!(find(&checked["warnings"], "compaction-fails").unwrap()["topics"][0], "prices");
+}
+
+#[test]
 #[ignore = "slow: waits for the check of the store"]
 fn missing_store_is_listed_and_marks_its_topics() {
     let folder = tempfile::tempdir().unwrap();
