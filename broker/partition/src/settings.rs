@@ -174,6 +174,7 @@ fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
         batch_bytes_max: topic.max_message_bytes.min(topic.segment_bytes).min(frame_bytes_max),
         retention_ms: retention.ms,
         retention_bytes: retention.bytes,
+        is_tiered: topic.remote_storage_enable,
         compaction,
         timestamp_type: match topic.message_timestamp_type {
             config::TimestampType::CreateTime => TimestampType::CreateTime,

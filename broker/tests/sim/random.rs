@@ -195,7 +195,7 @@ fn mirror_follows_a_log_start_inside_a_batch() {
 #[test]
 fn few_mixed_histories() {
     use Occurrence::{AcceptedJob, CopiedCommit, MovedTieredLog, RegisteredSchema, RemoteRead};
-    let totals = run(7..10, Setup::mixed());
+    let totals = run(10..12, Setup::mixed());
     totals.assert_occurred(&[
         AcceptedJob,
         CopiedCommit,

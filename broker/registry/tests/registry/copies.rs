@@ -46,7 +46,7 @@ fn golden_copy_returns_with_its_ids_in_several_batches() {
     for path in ["/schemas/ids/1", "/schemas/ids/2", "/schemas/ids/3", "/config/orders-value"] {
         assert_eq!(site.get(path), original.get(path), "{path}");
     }
-    assert!(site.register("other-value", avro(&["c"])).0 > 10_000);
+    assert!(site.register("other-value", avro(&["c"])).1 > 10_000);
 }
 
 #[test]

@@ -70,7 +70,10 @@ impl Log {
         let limits =
             RetentionLimits { ms: self.options.retention_ms, bytes: self.options.retention_bytes };
         let state = RetentionState { log_start: self.local_start(), high_watermark, now };
-        let ages = self.segment_ages();
+        let mut ages = self.segment_ages();
+        for age in ages.iter_mut().filter(|_| self.options.is_tiered) {
+            age.largest_timestamp = TimestampMs::NONE;
+        }
         let active_is_empty = self.active.position == 0;
         let active = if active_is_empty { ActivePolicy::Keep } else { ActivePolicy::MayExpire };
         let count = expired(&ages, &limits, &state, active).len();

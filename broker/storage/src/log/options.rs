@@ -20,6 +20,8 @@ pub struct LogOptions {
     pub retention_ms: Option<i64>,
     /// The oldest segments are deleted while the log is larger; `None` sets no limit.
     pub retention_bytes: Option<u64>,
+    /// Whether a store keeps the records that retention deletes. A timestamp in the future then keeps no segment on the disk.
+    pub is_tiered: bool,
     /// `None` if the log is not compacted.
     pub compaction: Option<CompactionOptions>,
     /// Whether records keep the producer's timestamps or get the broker's.
@@ -51,6 +53,7 @@ impl Default for LogOptions {
             batch_bytes_max: (1 << 20) + 12,
             retention_ms: Some(7 * DAY_MS),
             retention_bytes: None,
+            is_tiered: false,
             compaction: None,
             timestamp_type: TimestampType::CreateTime,
             preallocate: true,

@@ -60,6 +60,23 @@ fn commands_http_and_console_show_the_tiers() {
 }
 
 #[test]
+fn record_from_the_future_leaves_the_disk() {
+    let site = Site::new();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    let broker = site.broker_with("data", &[&url, "storage.retention_check_interval_ms=100ms"]);
+    run(
+        &broker,
+        &format!("{CREATE} -c local.retention.ms=1 -c message.timestamp.after.max.ms=36500d"),
+    )
+    .good();
+    let produce = ["produce", "history", "--timestamp-field", "time"];
+    broker.run_with(&produce, br#"{"time":"2099-01-01T00:00:00Z"}"#).good();
+    until_blocking("the record leaves the disk", || {
+        json(&broker, "topic describe history")["partitions"][0]["local_start"] == 1
+    });
+}
+
+#[test]
 fn verify_finds_damaged_and_missing_objects() {
     let site = Site::new();
     let url = format!("tiering.url=file://{}", site.path("store").display());

@@ -199,7 +199,7 @@ fn restored_records_are_hidden_only_on_request() {
 
 #[test]
 #[ignore = "slow: runs real processes"]
-fn recovered_broker_continues_from_the_store() {
+fn copy_of_a_disk_continues_from_the_store() {
     let (site, mut original) = Site::start();
     store(&original, 0..2);
     assert_eq!(original.stop(), 0);
@@ -207,7 +207,7 @@ fn recovered_broker_continues_from_the_store() {
     let mut original = site.broker("original", &[]);
     store(&original, 2..4);
     original.kill();
-    let recover = ["cluster", "recover", "--unsafe-alone", "--yes", "--data-dir"];
+    let recover = ["cluster", "recover", "--new-cluster", "--yes", "--data-dir"];
     thalweg_harness::run(thalweg().args(recover).arg(site.path("outdated")), b"").good();
     let recovered = site.broker("outdated", &[]);
     run(&recovered, TAKE_OVER).good();
@@ -235,7 +235,7 @@ fn missing_objects_fail_only_their_own_reads() {
     for offset in 0..7 {
         let read = run(&next, &format!("consume events --partition 0 --from {offset} --count 1"));
         if [2, 4, 5].contains(&offset) {
-            read.failed(1, &["cannot be read"]);
+            read.failed(1, &[&format!("is damaged at offset {offset}")]);
         } else {
             assert_eq!(read.good().stdout, format!("{offset}\n"));
         }
@@ -353,7 +353,7 @@ fn young_records_in_the_store_are_hidden_only_on_request() {
     run(&original, "topic delete-records events --before 6 --yes").good();
     store(&original, 6..7);
     original.kill();
-    let recover = ["cluster", "recover", "--unsafe-alone", "--yes", "--data-dir"];
+    let recover = ["cluster", "recover", "--new-cluster", "--yes", "--data-dir"];
     thalweg_harness::run(thalweg().args(recover).arg(site.path("outdated")), b"").good();
     run(&site.broker("outdated", &[]), TAKE_OVER).failed(1, &["their retention has not passed"]);
 }
