@@ -338,6 +338,8 @@ requests! {
         /// Records that the store has the schemas for the records of a catalog.
         ConfirmSchemas {
             name: CatalogName,
+            /// The name of the copy that has them.
+            copy: Option<CatalogName>,
             /// The leader epoch of `_schemas`.
             leader_epoch: LeaderEpoch,
         } = 47 -> Done {},
@@ -595,8 +597,8 @@ impl ControllerRequest {
             Self::ClearSuspicions { checked } => {
                 Ok(done(controller::clear_suspicions(image, checked)))
             }
-            Self::ConfirmSchemas { name, leader_epoch } => {
-                controller::confirm_schemas(image, *name, *leader_epoch).map(done)
+            Self::ConfirmSchemas { name, copy, leader_epoch } => {
+                controller::confirm_schemas(image, *name, *copy, *leader_epoch).map(done)
             }
             Self::ReportStore { broker, problem } => {
                 controller::report_store(image, *broker, *problem).map(done)

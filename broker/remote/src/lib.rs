@@ -19,7 +19,9 @@ mod tests;
 
 pub use backend::{Backend, OpenError, StoreOptions};
 pub use cache::{Cache, CacheRead, Purpose};
-pub use objects::{Chain, Depth, Objects, Oldest, RemoteError, RemoteSearch, object_names};
+pub use objects::{
+    Chain, Depth, Objects, Oldest, RemoteError, RemoteSearch, is_loss_mark, loss_mark, object_names,
+};
 pub use store::{
     Cause, Condition, Content, Listed, Listing, Operation, Part, Patience, Reply, Store,
     StoreClient, StoreError, Version,

@@ -170,7 +170,10 @@ impl CatalogWriter {
                 let revision = claim.revision;
                 Some(submit(ControllerRequest::BeginCatalog { revision, catalog: label }))
             }
-            State::Begun(catalog) if last_begun == Some(catalog.label()) => {
+            State::Begun(mut catalog) if last_begun == Some(catalog.label()) => {
+                if catalog.schemas_copy() != claim.schemas_copy {
+                    catalog = Arc::new(catalog.with_schemas_copy(claim.schemas_copy));
+                }
                 self.state = State::Begun(Arc::clone(&catalog));
                 let is_due = !image.catalog_awaits_schemas() && self.take_turn(now);
                 is_due.then_some(CatalogStep::Store(catalog))

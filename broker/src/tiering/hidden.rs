@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use thalweg_protocol::{Offset, TimestampMs, TopicName, TopicPartition};
-use thalweg_remote::{Chain, Objects, RemoteError, object_names};
+use thalweg_remote::{Cause, Chain, Objects, RemoteError, is_loss_mark, object_names};
 use thalweg_storage::{Head, LogReader, RetentionLimits};
 
 use super::log_starts::start_by_objects;
@@ -144,8 +144,12 @@ impl Continued {
         let mut head = self.head;
         let has_limit = self.retention.ms.is_some() || self.retention.bytes.is_some();
         while let Some(chain) = Chain::of(self.at, &head).filter(|_| has_limit) {
-            let start =
-                start_by_objects(&head, &objects.oldest(&chain).await?, self.retention, now);
+            let oldest = match objects.oldest(&chain).await {
+                // The store is empty. The names below show what is lost.
+                Err(RemoteError::Store(error)) if error.cause == Cause::NoCatalog => break,
+                oldest => oldest?,
+            };
+            let start = start_by_objects(&head, &oldest, self.retention, now);
             if start == head.log_start {
                 break;
             }
@@ -155,6 +159,15 @@ impl Continued {
             Vec::from_iter(self.hides(self.head.log_start..head.log_start, Hiding::Expired));
         let mut names = object_names(&**objects.store(), self.at).await?;
         names.retain(|name| head.seams.admit(name));
+        let marks: Vec<_> = names.extract_if(.., |name| is_loss_mark(name)).collect();
+        for mark in &marks {
+            if let Some(chain) = Chain::of(self.at, &head)
+                && objects.confirms_loss(&chain, mark).await?
+            {
+                hidden
+                    .extend(self.hides(mark.first.max(head.log_start)..mark.end, Hiding::Missing));
+            }
+        }
         let mut covered_end = head.log_start;
         for name in &names {
             hidden

@@ -81,7 +81,7 @@ enum List {
     },
 }
 
-/// The knowledge about the objects of `head`, which holds until the epoch or the log start changes.
+/// The knowledge about the objects of `head`, which holds until the epoch, the log start or the suspicion changes.
 #[derive(Debug)]
 struct Known {
     epoch: LeaderEpoch,
@@ -199,7 +199,10 @@ impl LogStarts {
 
 impl Known {
     fn holds(&self, epoch: LeaderEpoch, head: Option<Head>) -> bool {
-        self.epoch == epoch && head.is_some_and(|head| head.log_start == self.head.log_start)
+        self.epoch == epoch
+            && head.is_some_and(|head| {
+                (head.log_start, head.suspicion) == (self.head.log_start, self.head.suspicion)
+            })
     }
 }
 

@@ -3,7 +3,7 @@
 //! | the object | what is stored |
 //! |---|---|
 //! | is missing or damaged, and the disk has all its records | the same object, under its name |
-//! | is missing or has no trailer, and the disk has only its later records | those records, under its name |
+//! | is missing or has no trailer, and the disk has only its later records | those records, under its name, and a loss mark |
 //! | has a damaged block, and also records that the disk lacks | the same object, with that block from the disk |
 //! | has no known name, because its list is lost, too | new objects, once the suspicion has its own leader epoch |
 //!
@@ -11,11 +11,13 @@
 //! stay as they are. Reads no clock and starts no task.
 
 use thalweg_protocol::Offset;
-use thalweg_remote::{Chain, Depth, Objects, RemoteError};
+use thalweg_remote::{Chain, Condition, Depth, Objects, RemoteError, loss_mark};
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectRef, Trailer};
 
 use super::led::Led;
 use super::uploads::BuildOrder;
+
+const LOSS_NOTE: &str = "The object with this first offset was lost, and stored again without the offsets of this name.\n";
 
 /// The outcome of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +96,11 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
             let indexes_keys = object.batch_bytes + u64::from(object.trailer_bytes) < object.bytes;
             order.limits = ObjectLimits { bytes_max: usize::MAX, indexes_keys, ..self.limits };
             order.name.1 = name.random;
+            if name.first.max(chain.log_start) < local_start {
+                let key = loss_mark(name, local_start).key(chain.partition);
+                let marked = self.objects.store().put(&key, LOSS_NOTE.into(), Condition::Always);
+                marked.await.map_err(|error| error.to_string())?;
+            }
         }
         let mut stored = 0;
         while order.offsets.start < name.end {

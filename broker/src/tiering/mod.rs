@@ -37,7 +37,7 @@ pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
 pub use mending::{Mended, Mending};
 pub(crate) use report::{StoreState, TieringReport};
-pub use schemas::schemas_confirmation;
+pub use schemas::SchemasConfirmation;
 pub(crate) use schemas::{StoredSchemas, schemas_key};
 pub use sweep::{Sweep, SweepOptions, Sweeper, VERSIONS_KEPT};
 pub use take_overs::TakeOvers;

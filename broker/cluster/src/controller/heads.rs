@@ -214,6 +214,7 @@ pub(crate) fn begin_catalog(
 pub(crate) fn confirm_schemas(
     image: &Image,
     name: CatalogName,
+    schemas_copy: Option<CatalogName>,
     leader_epoch: LeaderEpoch,
 ) -> Result<Vec<Record>, Refusal> {
     let partition = image.stored_registry().and_then(|topic| topic.partitions.first());
@@ -221,7 +222,8 @@ pub(crate) fn confirm_schemas(
     if !is_current || image.tiering().known_catalogs().last() != Some(name) {
         return Err(Refusal::OutdatedCatalog { name });
     }
-    let claim = StoreClaim { schemas_stored: Some(name), ..image.tiering().claim().clone() };
+    let claim =
+        StoreClaim { schemas_stored: Some(name), schemas_copy, ..image.tiering().claim().clone() };
     Ok(vec![StoreClaimChanged { claim }.into()])
 }
 

@@ -56,6 +56,18 @@ impl Catalog {
         Self { label, image }
     }
 
+    /// The oldest copy of the schemas that explains all its records.
+    pub fn schemas_copy(&self) -> Option<CatalogName> {
+        self.image.tiering.claim().schemas_copy
+    }
+
+    #[must_use]
+    pub fn with_schemas_copy(&self, schemas_copy: Option<CatalogName>) -> Self {
+        let mut image = self.image.clone();
+        image.tiering.set_claim(StoreClaim { schemas_copy, ..self.image.tiering.claim().clone() });
+        Self { label: self.label, image }
+    }
+
     pub fn encode(&self) -> Bytes {
         let (index, term) = (self.image.index(), self.image.term());
         encode_snapshot(&self.image, EntryId { index, term, checksum: 0 })

@@ -64,6 +64,8 @@ fields! {
         pub revision: u64,
         /// The last catalog for whose records the store has the schemas.
         pub schemas_stored: Option<CatalogName> = since 6 else None,
+        /// The name of the copy that has those schemas. A catalog has it, too.
+        pub schemas_copy: Option<CatalogName> = since 6 else None,
         /// How often the store was attached. The schema registry skips ids after each attachment.
         pub attachments: u32 = since 6 else 0,
     }

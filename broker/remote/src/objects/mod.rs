@@ -13,7 +13,7 @@ mod times;
 mod walk;
 
 pub use error::RemoteError;
-pub use names::object_names;
+pub use names::{is_loss_mark, loss_mark, object_names};
 pub(crate) use queries::check_range;
 pub use queries::{Depth, Objects, Oldest};
 pub use search::RemoteSearch;

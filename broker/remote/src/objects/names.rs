@@ -11,6 +11,19 @@ use thalweg_storage::object::{FOOTER_BYTES, ObjectName, Seams, Trailer, partitio
 
 use crate::store::{Cause, Part, Store, StoreError};
 
+/// The random number in the name of a loss mark.
+const LOSS_MARK: u64 = u64::MAX;
+
+/// The name of a *loss mark*: a note beside an object that was stored again without its records below `end`. The names alone
+/// would otherwise hide that loss.
+pub const fn loss_mark(object: ObjectName, end: Offset) -> ObjectName {
+    ObjectName { end, random: LOSS_MARK, ..object }
+}
+
+pub const fn is_loss_mark(name: &ObjectName) -> bool {
+    name.random == LOSS_MARK
+}
+
 /// The names in the folder of a partition, in the order of their offsets.
 pub async fn object_names(
     store: &dyn Store,
@@ -28,7 +41,7 @@ pub(super) async fn predecessor(
     successor: ObjectName,
 ) -> Result<Option<Trailer>, StoreError> {
     let mut names = object_names(store, partition).await?;
-    names.retain(|name| name.epoch <= successor.epoch && seams.admit(name));
+    names.retain(|name| name.epoch <= successor.epoch && seams.admit(name) && !is_loss_mark(name));
     names.sort_by_key(|name| (name.end, name.epoch));
     for name in names.iter().rev().filter(|name| may_precede(name, &successor, seams)) {
         let replaces = |other: &ObjectName| other.epoch > name.epoch && overlap(other, name);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_protocol::{Isolation, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::object::{
-    Block, BlockEntry, BlockRead, BuiltObject, ObjectList, ObjectRef, Trailer,
+    Block, BlockEntry, BlockRead, BuiltObject, ObjectList, ObjectName, ObjectRef, Trailer,
 };
 use thalweg_storage::{LogSlice, Read, ReadError, TimedOffset};
 
@@ -101,6 +101,21 @@ impl Objects {
         }
         self.store().put(&key, object.into(), Condition::Always).await?;
         self.block(trailer, entry).await.map(drop)
+    }
+
+    /// Whether the store still lacks the last record of a loss mark, within the chain.
+    pub async fn confirms_loss(
+        &self,
+        chain: &Chain,
+        mark: &ObjectName,
+    ) -> Result<bool, RemoteError> {
+        let last = mark.end.plus(-1);
+        let object = Walk::new(&self.loader, chain, last).next().await?;
+        let Some(object) = object.filter(|_| chain.contains(last)) else { return Ok(false) };
+        match self.verify(chain.partition, last, &object, Depth::Trailer).await {
+            Err(RemoteError::Damaged { .. }) => Ok(true),
+            verified => verified.map(|()| false),
+        }
     }
 
     /// Reads the trailer from the store, never from a cache.

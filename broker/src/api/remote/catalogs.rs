@@ -2,7 +2,7 @@
 
 use thalweg_protocol::native::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};
 use thalweg_remote::{Store, StoreError};
-use thalweg_storage::object::{CATALOG_FOLDER, SCHEMAS_FOLDER};
+use thalweg_storage::object::CATALOG_FOLDER;
 use tokio::time::Instant;
 
 use super::store::{catalog_name, in_time, objects, step_end, store_failed};
@@ -23,9 +23,7 @@ impl Call for ListCatalogsRequest {
         Started::pending(in_time(timeout, async move {
             let before = self.before.as_deref().map(catalog_name).transpose()?;
             let store = &**objects(&services)?.store();
-            let has_schemas = services.metadata.image().tiering().claim().schemas_stored.is_some();
-            let listed = list(store, before, has_schemas, step_end(timeout)).await;
-            listed.map_err(|error| store_failed(&error))
+            list(store, before, step_end(timeout)).await.map_err(|error| store_failed(&error))
         }))
     }
 }
@@ -33,24 +31,22 @@ impl Call for ListCatalogsRequest {
 async fn list(
     store: &dyn Store,
     before: Option<CatalogName>,
-    has_schemas: bool,
     deadline: Instant,
 ) -> Result<ListCatalogsResponse, StoreError> {
     let mut response =
         ListCatalogsResponse { catalogs: Vec::new(), next: None, damaged_schemas: Vec::new() };
-    if before.is_none() {
-        let StoredSchemas { registry, damaged } = StoredSchemas::read(store).await?;
-        response.damaged_schemas = damaged.iter().map(|(name, _)| schemas_key(*name)).collect();
-        if has_schemas && registry.is_none() && damaged.is_empty() {
-            response.damaged_schemas.push(SCHEMAS_FOLDER.to_owned());
-        }
-    }
+    let mut checks_schemas = before.is_none();
     let mut names = names_in(store, CATALOG_FOLDER).await?;
     names.retain(|name| before.is_none_or(|before| *name < before));
     while let Some(name) = names.pop() {
         // A sweep may have deleted it meanwhile.
         let Some(read) = read_catalog(store, name).await? else { continue };
         let intact = read.as_ref().ok();
+        if let Some(newest) = intact.filter(|_| checks_schemas) {
+            let damaged = StoredSchemas::read(store, newest).await?.damaged.into_iter();
+            response.damaged_schemas = damaged.map(|(name, _)| schemas_key(name)).collect();
+            checks_schemas = false;
+        }
         response.catalogs.push(ListedCatalog {
             name: name.to_string(),
             time: intact.map(|catalog| catalog.label().time),

@@ -33,7 +33,7 @@ pub(super) async fn restore_schemas(
     timeout: Duration,
 ) -> Result<Restoration, Failure> {
     let StoredSchemas { registry, damaged } =
-        StoredSchemas::read(store).await.map_err(|it| store_failed(&it))?;
+        StoredSchemas::read(store, catalog).await.map_err(|it| store_failed(&it))?;
     let damaged = damaged.iter().map(|(name, reason)| {
         format!(
             "/{} cannot be used, so the newest schemas may be missing: {reason}",

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
-use thalweg_remote::{Chain, Objects, RemoteError, StoreError, object_names};
+use thalweg_remote::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_names};
 use thalweg_storage::Head;
-use thalweg_storage::object::ObjectName;
+use thalweg_storage::object::{ObjectName, ObjectRef};
 
 use crate::cluster::Catalog;
 
@@ -95,26 +95,45 @@ async fn compare(objects: &Objects, chain: &Chain, inside: &BTreeSet<ObjectName>
     if is_chain(inside, chain) {
         return Findings::default();
     }
-    let skipped =
-        |error: RemoteError| Some(format!("partition {} is skipped: {error}", chain.partition));
     let (listed, damage) = match objects.all(chain).await {
         Err(damage @ RemoteError::Damaged { .. }) => {
             (objects.all_with_holes(chain).await, Some(damage))
         }
         listed => (listed, None),
     };
-    let listed: BTreeSet<_> = match listed {
-        Ok(listed) => listed.iter().map(|object| object.name).collect(),
-        Err(error) => return Findings { problem: skipped(error), ..Findings::default() },
-    };
-    match (listed.difference(inside).count() as u64, damage) {
-        (0, None) => Findings {
-            needless: inside.difference(&listed).copied().collect(),
-            ..Findings::default()
-        },
-        (0, Some(damage)) => Findings { problem: skipped(damage), ..Findings::default() },
-        (missing_objects, _) => Findings { missing_objects, ..Findings::default() },
+    let found = async { compare_lists(objects, chain, inside, &listed?, damage).await };
+    found.await.unwrap_or_else(|error| {
+        let problem = Some(format!("partition {} is skipped: {error}", chain.partition));
+        Findings { problem, ..Findings::default() }
+    })
+}
+
+/// After `damage` of a list, the objects in `listed` were partly found by their names, so no other object counts as needless.
+async fn compare_lists(
+    objects: &Objects,
+    chain: &Chain,
+    inside: &BTreeSet<ObjectName>,
+    listed: &[ObjectRef],
+    damage: Option<RemoteError>,
+) -> Result<Findings, RemoteError> {
+    let names: BTreeSet<_> = listed.iter().map(|object| object.name).collect();
+    let mut missing_objects = names.difference(inside).count() as u64;
+    for mark in inside.difference(&names).filter(|name| is_loss_mark(name)) {
+        missing_objects += u64::from(objects.confirms_loss(chain, mark).await?);
     }
+    let mut findings = Findings { missing_objects, ..Findings::default() };
+    match damage {
+        _ if missing_objects > 0 => {}
+        None => findings.needless = inside.difference(&names).copied().collect(),
+        Some(RemoteError::Damaged { key, .. }) => {
+            // An intact list may only begin too late.
+            for object in listed.iter().filter(|it| it.name.key(chain.partition) == key) {
+                objects.stored_trailer(chain.partition, object).await?;
+            }
+        }
+        Some(other) => return Err(other),
+    }
+    Ok(findings)
 }
 
 /// Whether an object can no longer join a head that has this epoch and remote end.

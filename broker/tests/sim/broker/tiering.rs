@@ -9,8 +9,8 @@ use thalweg_broker::cluster::{Catalog, ControllerRequest, Image, Ownership};
 use thalweg_broker::partition::Table;
 use thalweg_broker::tiering::{
     BuildOrder, CatalogStep, CatalogWriter, Led, LogStarts, Mended, Mending, RetentionFacts,
-    Sweeper, UploadFacts, UploadStep, Uploads, led_partitions, newest_catalog,
-    schemas_confirmation, store_catalog,
+    SchemasConfirmation, Sweeper, UploadFacts, UploadStep, Uploads, led_partitions, newest_catalog,
+    store_catalog,
 };
 use thalweg_protocol::BrokerId;
 use thalweg_remote::{Chain, Objects};
@@ -287,9 +287,10 @@ impl TieringDriver {
 /// The simulated store gets no copy of the schemas, but catalogs wait for the confirmation.
 fn confirm_schemas(host: &mut Host<'_>) {
     let is_awaited = host.image.catalog_awaits_schemas() && !host.awaits(&Purpose::Schemas);
-    if let Some((_, request)) = schemas_confirmation(host.table, host.image).filter(|_| is_awaited)
+    if let Some(confirmation) =
+        SchemasConfirmation::of(host.table, host.image).filter(|_| is_awaited)
     {
-        host.submit(Purpose::Schemas, &request);
+        host.submit(Purpose::Schemas, &confirmation.request(None));
     }
 }
 

@@ -13,6 +13,7 @@ use super::{await_status, await_warning, json, run};
 use crate::backup::store::Bucket;
 use crate::backup::tiered::{CREATE, QUICK, move_to_store, wait_for};
 use crate::transactions::OpenProduce;
+use crate::web::tasks::problems::damage;
 
 const TAKE_OVER: &str = "remote attach --take-over --yes";
 const NO_HOLD: &str = "tiering.take_over_hold_ms=0";
@@ -305,6 +306,20 @@ fn mending_keeps_the_blocks_that_only_the_store_has() {
     site.set_object(key, Some(bytes.into()));
     run(&original, "remote verify --records").failed(1, &[]);
     until_blocking("the object is intact", || site.content()[key] == intact);
+
+    // The disk has only the later records, so the loss stays known until the object is put back.
+    site.set_object(key, None);
+    run(&original, "remote verify").failed(1, &[]);
+    until_blocking("the later records are stored", || site.content().contains_key(key));
+    await_sweeps(&original);
+    await_warning(&original, "objects-missing");
+    let plan = json(&site.broker("drill", &[]), "remote attach --dry-run");
+    assert_eq!(
+        (&plan["hidden"][0]["start"], &plan["hidden"][0]["cause"]),
+        (&json!(0), &json!("missing"))
+    );
+    site.set_object(key, Some(intact));
+    until_blocking("the mark of the loss is swept", || site.objects().len() == 1);
 }
 
 #[test]
@@ -371,6 +386,74 @@ fn store_without_its_schemas_is_reported() {
     let next = site.broker("next", &[]);
     add_schema(&next, "names-value", "string");
     run(&next, "remote attach --take-over").failed(2, &["had schemas, but the store has none"]);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn chosen_catalog_gets_the_schemas_of_its_own_cluster() {
+    let (site, mut original) = Site::start();
+    add_schema(&original, "events-value", "int");
+    store(&original, 0..1);
+    add_schema(&original, "later-value", "float");
+    store(&original, 1..2);
+    original.kill();
+    let newest = |folder| site.content().into_keys().rfind(|key| key.starts_with(folder)).unwrap();
+    let (catalog, copy) = (newest("catalog/").replace("catalog/", ""), newest("schemas/"));
+    let mut other = site.broker("other", &[]);
+    add_schema(&other, "events-value", "long");
+    run(&other, CREATE).good();
+    run(&other, &format!("{TAKE_OVER} --ignore-catalog --discard-local")).good();
+    store(&other, 0..1);
+    other.kill();
+    site.set_object(&copy, None);
+
+    let next = site.broker("next", &[]);
+    let attached = json(&next, &format!("{TAKE_OVER} --catalog {catalog}"));
+    assert!(attached["warnings"].to_string().contains(&copy), "{attached}");
+    assert!(run(&next, "schema show events-value").good().stdout.contains("\"int\""));
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn catalogs_continue_with_a_damaged_registry() {
+    let (site, mut original) = Site::start();
+    add_schema(&original, "events-value", "int");
+    add_schema(&original, "names-value", "string");
+    store(&original, 0..1);
+    assert_eq!(original.stop(), 0);
+    damage(&site.path("original"), "_schemas");
+    let original = site.broker("original", &[]);
+    store(&original, 1..2);
+    await_status(&original, "the schemas cannot be stored");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn empty_store_gets_what_the_disks_have() {
+    let (site, original) = Site::start();
+    store(&original, 0..2);
+    move_to_store(&|line| run(&original, line), 2);
+    store(&original, 2..5);
+    let content = site.content();
+    let status = |field: &str| json(&original, "remote status")[field].take();
+    let size = || status("topics")[0]["remote_bytes"].as_u64();
+    let record_bytes = until_blocking("the size is known", size) / 5;
+    for key in content.keys() {
+        site.set_object(key, None);
+    }
+    let attached = json(&original, &format!("{TAKE_OVER} --ignore-catalog"));
+    assert_eq!(hidden(&attached), [json!([0, 5, "missing"])]);
+    wait_for(&|line| run(&original, line), "saved_end", 5);
+    move_to_store(&|line| run(&original, line), 5);
+    assert_eq!(run(&original, "consume events --partition 0 --from 2").good().stdout, "2\n3\n4\n");
+    until_blocking("the size has the mended objects", || size() == Some(3 * record_bytes));
+
+    for (key, bytes) in content.into_iter().filter(|(key, _)| !key.starts_with("catalog/")).take(2)
+    {
+        site.set_object(&key, Some(bytes));
+    }
+    until_blocking("all is in order", || status("problems") == json!([]));
+    assert_eq!(values(&original), "01234");
 }
 
 #[test]

@@ -355,7 +355,9 @@ pub(crate) fn witnesses_kinds() -> Vec<Vec<Record>> {
     let pair = ProducerPair { id: ProducerId::new(16), epoch: ProducerEpoch::new(17) };
     let pending_markers = vec![(at, vec![PendingMarker { pair, marker: Marker::Abort }])];
     let schemas_stored = Some(CatalogName { number: 18, random: 19 });
-    let claim = StoreClaim { schemas_stored, attachments: 20, ..StoreClaim::default() };
+    let schemas_copy = Some(CatalogName { number: 22, random: 23 });
+    let claim =
+        StoreClaim { schemas_stored, schemas_copy, attachments: 20, ..StoreClaim::default() };
     vec![
         vec![MetadataVersionRaised { version: 6 }.into()],
         vec![HeadsChanged { heads, pending_markers }.into(), StoreClaimChanged { claim }.into()],

@@ -8,7 +8,7 @@ mod groups;
 pub mod html;
 mod listing;
 mod overview;
-mod problems;
+pub mod problems;
 mod queues;
 mod records;
 mod rights;

@@ -43,7 +43,7 @@ fn shown_everywhere(broker: &Broker, list: &str, code: &str) -> Value {
 }
 
 /// Damages the first batch of each log of a topic.
-fn damage(data: &Path, topic: &str) {
+pub fn damage(data: &Path, topic: &str) {
     let mut damaged = 0;
     for folder in fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path()) {
         let metadata = fs::read(folder.join("partition.metadata")).unwrap_or_default();
