@@ -92,10 +92,6 @@ impl Loader {
         if loaded.is_err() {
             self.trailers.locked().remove(&key);
         }
-        if object.is_hole() {
-            // Somebody may put the missing objects back.
-            self.forget_names(partition);
-        }
         loaded
     }
 

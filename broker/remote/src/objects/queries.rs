@@ -196,7 +196,12 @@ impl Objects {
     /// The trailer of the object with `offset`, which must lie between the log start and the remote end.
     pub async fn find(&self, chain: &Chain, offset: Offset) -> Result<Arc<Trailer>, RemoteError> {
         assert!(chain.contains(offset), "offset {offset} is not in {chain:?}");
-        let object = Walk::new(&self.loader, chain, offset).next().await?;
+        let mut object = Walk::new(&self.loader, chain, offset).next().await?;
+        if object.is_some_and(|object| object.is_hole()) {
+            // Somebody may have put the missing objects back.
+            self.loader.forget_names(chain.partition);
+            object = Walk::new(&self.loader, chain, offset).next().await?;
+        }
         self.loader.trailer(chain.partition, object.expect("objects leave no gap")).await
     }
 

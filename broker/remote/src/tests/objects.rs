@@ -140,6 +140,15 @@ fn any_missing_objects_leave_the_others_readable() {
 }
 
 #[test]
+fn objects_that_are_put_back_are_read_at_once() {
+    let fixture = with_objects(3);
+    (0..3).for_each(|index| fixture.store.set_object(&fixture.key(index), None));
+    assert!(now(fixture.objects.oldest(&fixture.chain(0))).unwrap().objects[0].is_hole());
+    fixture.store.set_object(&fixture.key(0), Some(fixture.built[0].bytes.clone()));
+    now(fixture.objects.read(&fixture.chain(0), &read_from(0))).unwrap();
+}
+
+#[test]
 fn object_names_the_markers_that_lie_beyond_it() {
     let mut fixture = Fixture::new();
     fixture.append_transactions(4);

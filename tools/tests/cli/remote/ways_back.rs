@@ -431,13 +431,14 @@ fn catalogs_continue_with_a_damaged_registry() {
 #[ignore = "slow: runs real processes"]
 fn empty_store_gets_what_the_disks_have() {
     let (site, original) = Site::start();
-    store(&original, 0..2);
+    let status = |field: &str| json(&original, "remote status")[field].take();
+    let size = || status("topics")[0]["remote_bytes"].as_u64();
+    store(&original, 0..1);
+    let record_bytes = until_blocking("the size is known", || size().filter(|bytes| *bytes > 0));
+    store(&original, 1..2);
     move_to_store(&|line| run(&original, line), 2);
     store(&original, 2..5);
     let content = site.content();
-    let status = |field: &str| json(&original, "remote status")[field].take();
-    let size = || status("topics")[0]["remote_bytes"].as_u64();
-    let record_bytes = until_blocking("the size is known", size) / 5;
     for key in content.keys() {
         site.set_object(key, None);
     }
@@ -446,7 +447,10 @@ fn empty_store_gets_what_the_disks_have() {
     wait_for(&|line| run(&original, line), "saved_end", 5);
     move_to_store(&|line| run(&original, line), 5);
     assert_eq!(run(&original, "consume events --partition 0 --from 2").good().stdout, "2\n3\n4\n");
-    until_blocking("the size has the mended objects", || size() == Some(3 * record_bytes));
+    until_blocking("the size has the mended objects", || {
+        let found = size();
+        (found == Some(3 * record_bytes)).then_some(()).ok_or(found)
+    });
 
     for (key, bytes) in content.into_iter().filter(|(key, _)| !key.starts_with("catalog/")).take(2)
     {
