@@ -14,7 +14,7 @@ use super::catalogs::names_in;
 use crate::cluster::{Catalog, CatalogName, ControllerRequest, Image, Ownership};
 use crate::partition::Table;
 
-/// What the leader of `_schemas` owes the controller.
+/// The confirmation that the leader of `_schemas` owes the controller.
 #[derive(Clone, Copy, Debug)]
 pub struct SchemasConfirmation {
     /// The last catalog.

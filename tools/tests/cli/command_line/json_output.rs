@@ -124,7 +124,9 @@ fn check_group(broker: &Broker) {
     }
     check(broker, "group describe", &["group", "describe", "readers"]);
     check(broker, "group list", &["group", "list"]);
-    check(broker, "top", &["top", "--once"]);
+    // The tests of the store have a tiered topic.
+    let top = broker.run(&["top", "--once", "--output", "json"]).good().json();
+    compare("top", &[top], &without("top", &["remote_bytes"]));
     member.kill().unwrap();
     member.wait().unwrap();
 }
