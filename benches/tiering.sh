@@ -256,6 +256,8 @@ trickle() {
         --no-control
 }
 
+read_bare() { python3 -B benches/tiering/ranges.py "$(cat "$work/endpoint")" bench >/dev/null; }
+
 row_small() {
     local objects control
     start_with_mock tiering.upload_delay_ms=0 tiering.interval_ms=10ms
@@ -266,7 +268,7 @@ row_small() {
     objects=$(metric thalweg_tiering_uploaded_objects_total)
     thalweg_options+=(--set tiering.interval_ms=1s)
     tell_mock delay/30
-    control=$(milliseconds python3 -B benches/tiering/ranges.py "$(cat "$work/endpoint")" bench)
+    control=$(milliseconds read_bare)
     for _ in $(round_numbers); do
         empty_cache
         compare "one consumer of small objects, ms for 1,000" "$(calculate "$(milliseconds read_topic history) * 1000 / $objects")" \
