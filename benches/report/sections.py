@@ -57,7 +57,7 @@ SECTIONS = [
     peer("nats", 2, [PRODUCE, CONSUME, SINGLE, QUEUE], PEER="nats"),
     workloads("queues", "queues", 1),
     workloads("transactions", "transactions", 1),
-    Section("tiering", "tiering.sh", 2, trial="MIB=20 ROUND_MS=300"),
+    Section("tiering", "tiering.sh", 5, trial="MIB=20 ROUND_MS=300"),
     Section("registry", "registry.sh", 1, trial="VERSIONS=500"),
     Section("migration", "migration.sh", 3, trial="MIB=200 LENGTH=1"),
     Section("search", "search.sh", 2, trial="SIZE=128MiB"),
