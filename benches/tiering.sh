@@ -296,7 +296,7 @@ row_link() {
 
 # The timers are shortened, and retention deletes objects all the time. benches/tiering/costs.py has the prices.
 row_costs() {
-    local partitions=20 before after
+    local partitions=20 before after requests with_lists writes
     counts() {
         echo "$(metric thalweg_tiering_uploaded_objects_total) $(metric thalweg_tiering_catalogs_total)" \
             "$(metric thalweg_tiering_sweeps_total) $(counted PUT) $(counted GET) $(counted LIST_PARTITION)"
@@ -309,7 +309,9 @@ row_costs() {
     for _ in $(seq $((mib / 40 + 1))); do trickle slow "$partitions" 1000; done
     after=$(counts)
     python3 -B benches/tiering/costs.py "$partitions" "$before" "$after" >"$work/costs"
-    report_lines compare <"$work/costs"
+    read -r requests with_lists writes <"$work/costs"
+    compare "the requests of 1,000 slow partitions, dollars a month" "$requests" "one write for each object" "$writes"
+    compare "the same with a year of their lists in the store" "$with_lists" "one write for each object" "$writes"
     stop
 }
 

@@ -4,6 +4,7 @@ Usage: costs.py PARTITIONS BEFORE AFTER
 
 BEFORE and AFTER each have the numbers of objects, catalogs, sweeps, writes, reads, and listings of
 partitions. The projection uses the default timers, and the prices of docs/operating/tiering.md.
+Prints the dollars for the requests, those with the lists, and those for one write an object.
 """
 
 import math
@@ -36,9 +37,7 @@ def main() -> None:
     requests = PARTITIONS * (partition_dollars + SWEEPS * pages_per_sweep * WRITE_DOLLARS)
     lists = PARTITIONS * KEPT_OBJECTS * LIST_BYTES / 2**30 * GIB_DOLLARS
     bare_writes = PARTITIONS * NEW_OBJECTS * WRITE_DOLLARS
-    control = f"one write for each object\t{bare_writes}"
-    print(f"the requests of 1,000 slow partitions, $ a month\t{requests}\t{control}")
-    print(f"the same with a year of their lists in the store\t{requests + lists}\t{control}")
+    print(requests, requests + lists, bare_writes)
 
 
 if __name__ == "__main__":
