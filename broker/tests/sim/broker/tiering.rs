@@ -205,7 +205,8 @@ impl TieringDriver {
             return;
         }
         let rebuild = |order: BuildOrder| std::future::ready(order.rebuild(&led.partition));
-        let (limits, random) = (self.timing.uploads.limits, context.rng.u64(..));
+        let limits = self.timing.uploads.limits;
+        let random = context.rng.u64(..);
         let stored = at_once(Mending { objects, led, limits, random, rebuild }.run());
         context.log(|| format!("mends {}: {stored:?}", led.partition));
         let partition = led.partition.at();

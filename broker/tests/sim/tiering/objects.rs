@@ -101,10 +101,9 @@ impl StoredObjects {
         committed: &[Record],
     ) -> Result<Option<Record>, String> {
         let (name, mut last) = (object.name, None);
-        let (chain, mut from) = (
-            Chain { partition: at, log_start: name.first, last: object, seams: Seams::NONE },
-            name.first,
-        );
+        let chain =
+            Chain { partition: at, log_start: name.first, last: object, seams: Seams::NONE };
+        let mut from = name.first;
         while from < name.end && !object.is_lost() {
             let (below, isolation) = (name.end, Isolation::ReadCommitted);
             let read = BlockRead { from, bytes_max: 1 << 20, below, at_least_one: true, isolation };

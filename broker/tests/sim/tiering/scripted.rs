@@ -132,7 +132,8 @@ fn drill_changes_no_object_unless_defective() {
         let mut original = Script::tiered(Script::setup(), &TRIMMED);
         original.save();
         original.save();
-        let (before, mut drill) = (original.bucket().content(), original.second_cluster());
+        let before = original.bucket().content();
+        let mut drill = original.second_cluster();
         drill.attach(false);
         drill.await_consumer();
         drill.commit();

@@ -33,7 +33,8 @@ fn cluster_without_a_store_names_the_setting() {
 
 #[test]
 fn bucket_without_credentials_stops_the_start() {
-    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let site = Site::new();
+    let mock = S3Mock::start().unwrap();
     let mut serve = thalweg();
     serve
         .args(["serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--data-dir"])
@@ -65,7 +66,8 @@ fn unmounted_folder_is_named_until_it_returns() {
 
 #[test]
 fn full_or_denying_bucket_is_explained() {
-    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let site = Site::new();
+    let mock = S3Mock::start().unwrap();
     let broker = on_bucket(&site, &mock);
     run(&broker, CREATE).good();
     store(&broker, "one");
@@ -103,7 +105,8 @@ fn locked_bucket_takes_uploads_and_is_swept() {
 #[test]
 #[ignore = "slow: waits for sweeps"]
 fn sweeps_delete_expired_objects_without_listings() {
-    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let site = Site::new();
+    let mock = S3Mock::start().unwrap();
     let broker = on_bucket(&site, &mock);
     run(&broker, CREATE).good();
     for _ in 0..6 {
@@ -113,7 +116,8 @@ fn sweeps_delete_expired_objects_without_listings() {
     let objects = || mock.keys().iter().filter(|key| !key.contains("catalog/")).count();
     let before = sweeps();
     until_blocking("two sweeps have passed", || sweeps() > before + 2.0);
-    let (before, listings) = (sweeps(), mock.requests("LIST_PARTITION"));
+    let before = sweeps();
+    let listings = mock.requests("LIST_PARTITION");
     for end in 1..=4 {
         run(&broker, &format!("topic delete-records history --before {end} --yes")).good();
         until_blocking("the object is swept", || objects() == 6 - end);
@@ -125,7 +129,8 @@ fn sweeps_delete_expired_objects_without_listings() {
 #[test]
 #[ignore = "slow: waits for timeouts"]
 fn hanging_bucket_is_blamed_and_not_the_broker() {
-    let (site, mock) = (Site::new(), S3Mock::start().unwrap());
+    let site = Site::new();
+    let mock = S3Mock::start().unwrap();
     let broker = on_bucket(&site, &mock);
     run(&broker, CREATE).good();
     store(&broker, "one");

@@ -106,7 +106,8 @@ fn drill_and_its_deletions_cost_no_object() {
     let (site, mut original) = Site::start();
     store(&original, 0..3);
     original.kill();
-    let (content, objects) = (site.content(), site.objects());
+    let content = site.content();
+    let objects = site.objects();
     let drill = site.broker("drill", &[NO_HOLD]);
     run(&drill, "remote attach --yes").good();
     assert_eq!(values(&drill), "012");
@@ -275,7 +276,8 @@ fn disks_complete_an_older_copy_of_the_store() {
 fn verify_has_damaged_objects_stored_again() {
     let (site, original) = Site::start();
     store(&original, 0..3);
-    let (content, objects) = (site.content(), site.objects());
+    let content = site.content();
+    let objects = site.objects();
     let mut bytes = content[&objects[1]].to_vec();
     bytes[30] ^= 1;
     site.set_object(&objects[1], Some(bytes.into()));
@@ -398,7 +400,8 @@ fn chosen_catalog_gets_the_schemas_of_its_own_cluster() {
     store(&original, 1..2);
     original.kill();
     let newest = |folder| site.content().into_keys().rfind(|key| key.starts_with(folder)).unwrap();
-    let (catalog, copy) = (newest("catalog/").replace("catalog/", ""), newest("schemas/"));
+    let catalog = newest("catalog/").replace("catalog/", "");
+    let copy = newest("schemas/");
     let mut other = site.broker("other", &[]);
     add_schema(&other, "events-value", "long");
     run(&other, CREATE).good();

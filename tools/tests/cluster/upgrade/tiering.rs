@@ -106,7 +106,8 @@ async fn store_of_the_earlier_release_keeps_its_outcomes() {
     let bucket = Bucket::start();
     let mut command =
         if old_version() >= TIERING_SINCE { program(&old_program()) } else { thalweg() };
-    let (data, any) = (bucket.path("original"), "127.0.0.1:0");
+    let data = bucket.path("original");
+    let any = "127.0.0.1:0";
     process::serve(&mut command, &data, any, any, &bucket.settings(&QUICK));
     let mut original = Broker::spawn(&mut command, &data);
     let topic = Topic::create(&original.address, 1).await;
@@ -127,7 +128,8 @@ async fn store_of_the_earlier_release_keeps_its_outcomes() {
     let topic = Topic::at(&next.address);
     topic.admin.attach_remote(AttachRemote::new().take_over(true)).await.unwrap();
     assert_eq!(topic.read(), "committed\n");
-    let (backup, plain) = (bucket.path("backup"), bucket.path("plain"));
+    let backup = bucket.path("backup");
+    let plain = bucket.path("plain");
     run(next.command(&["backup", "create"]).arg(&backup), b"").good();
     let restore = ["backup", "restore", "--without-tiering", "--data-dir"];
     run(thalweg().args(restore).arg(&plain).arg(&backup), b"").good();

@@ -288,7 +288,8 @@ fn check_ends_only_the_suspicion_that_it_began_with() {
         cluster.submit(&ControllerRequest::SuspectObjects { partitions, reads_records }).unwrap();
         cluster.head().suspicion.unwrap()
     };
-    let (first, second) = (suspect(true), suspect(false));
+    let first = suspect(true);
+    let second = suspect(false);
     assert!(second.reads_records, "a later report makes the check less thorough");
     for (suspicion, remains) in [(first, Some(second)), (second, None)] {
         let checked = vec![(at(0), suspicion)];

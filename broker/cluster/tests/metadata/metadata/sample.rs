@@ -349,7 +349,8 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
 pub(crate) fn witnesses_kinds() -> Vec<Vec<Record>> {
     let (at, head) = heads()[0];
     let suspicion = Some(Suspicion { number: 15, reads_records: true, has_own_epoch: false });
-    let (last_epoch, next_epoch) = (LeaderEpoch::new(1), LeaderEpoch::new(2));
+    let last_epoch = LeaderEpoch::new(1);
+    let next_epoch = LeaderEpoch::new(2);
     let seams = Seams::NONE.with(Seam { end: Offset::new(21), last_epoch, next_epoch });
     let heads = vec![(at, head.map(|head| Head { suspicion, seams, ..head }))];
     let pair = ProducerPair { id: ProducerId::new(16), epoch: ProducerEpoch::new(17) };
