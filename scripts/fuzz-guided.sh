@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 seconds=${1:-60}
 target=$(rustc --version --verbose | sed -n 's/^host: //p')
-binary=fuzz/target/$target/release/thalweg-guided
+binary=tools/support/fuzz/target/$target/release/thalweg-guided
 
 if [ "${2:-}" = --if-built ]; then
     if [ ! -x "$binary" ]; then
@@ -21,7 +21,7 @@ else
     done
     # With a target named, build scripts and macros are built without the passes.
     RUSTFLAGS="$passes --cfg fuzzing" \
-        cargo build --quiet --release --manifest-path fuzz/Cargo.toml --target "$target"
+        cargo build --quiet --release --manifest-path tools/support/fuzz/Cargo.toml --target "$target"
 fi
 
 mapfile -t decoders < <(NAMES=1 "$binary" 2>/dev/null)

@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # These programs only compute, and have no deadlines. They get the time that the others leave.
-computing='^(broker:sim|broker/(storage|groups|queues|registry):.*|protocol:.*|protocol/tls:keys|tools/tidy:.*)$'
+computing='^(broker:sim|broker/(storage|groups|queues|registry):.*|protocol:.*|protocol/tls:keys|tools/support/tidy:.*)$'
 # These programs take longest, so they start first.
 long='^tools:(cluster|cli)$'
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use thalweg_remote::Cache;
+use thalweg_tiering::Cache;
 use tokio_util::sync::CancellationToken;
 
 use super::pacing::Pacer;

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
-use thalweg_remote::{Cache, Chain};
+use thalweg_tiering::{Cache, Chain};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use thalweg_protocol::{
     BrokerId, PartitionIndex, ProducerId, ProducerPair, TopicId, TopicPartition, TransactionNumber,
 };
-use thalweg_remote::Cache;
+use thalweg_tiering::Cache;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot};
 

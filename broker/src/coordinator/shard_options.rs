@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::TopicPartition;
-use thalweg_remote::Cache;
+use thalweg_tiering::Cache;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, broadcast, mpsc};
 

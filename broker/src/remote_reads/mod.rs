@@ -13,7 +13,7 @@
 //!    remote end, `broker/partition/src/driver/partition/tier.rs` takes the head, and the result
 //!    names a remote read. Only the head decides that an offset is out of range. A follower sends
 //!    the consumer to the leader.
-//! 2. `records.rs` asks the cache (`broker/remote/src/cache/driver.rs`). A hit gives batches of one
+//! 2. `records.rs` asks the cache (`broker/tiering/src/cache/driver.rs`). A hit gives batches of one
 //!    block, with the aborted transactions of the same object.
 //! 3. A miss gives no records, and starts a load that outlives the request. The other partitions
 //!    are served meanwhile. A fetch without any records waits up to 500 ms for the load, even if it
@@ -28,7 +28,7 @@
 //! - offsets by time: `offsets.rs` searches the lists and one block of the cache after the disk,
 //!   unless all objects are older than the time. It waits up to 10 s.
 //! - search: Below the local start, each request reads the key indexes of up to 16 objects, and up
-//!   to 8 blocks (`broker/remote/src/objects/search.rs`). It does not use the cache of blocks.
+//!   to 8 blocks (`broker/tiering/src/objects/search.rs`). It does not use the cache of blocks.
 //! - lag: The age of a remote record is that of the newest record in its block. It is unknown until
 //!   the trailer is loaded.
 //! - queues: A read waits 100 ms for its block. Then the records on the disk are served, until the

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thalweg_protocol::batch::{AbortFilter, BatchHeader};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
-use thalweg_remote::{Cache, CacheRead, Chain, Purpose};
+use thalweg_tiering::{Cache, CacheRead, Chain, Purpose};
 use thalweg_storage::object::BlockRead;
 use tokio::time::{Instant, timeout_at};
 

@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
 
-use thalweg_remote::{Cache, CacheRead, Chain, Purpose};
+use thalweg_tiering::{Cache, CacheRead, Chain, Purpose};
 
 use crate::partition::{Fetched, Partition, PartitionError};
 

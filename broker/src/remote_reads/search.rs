@@ -1,6 +1,6 @@
 //! Loads the records with which a search continues below the local start.
 
-use thalweg_remote::{Cache, Chain, RemoteSearch};
+use thalweg_tiering::{Cache, Chain, RemoteSearch};
 use thalweg_storage::RemotePiece;
 
 use super::records::{require, unavailable};

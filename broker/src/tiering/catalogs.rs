@@ -17,7 +17,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, TimestampMs};
-use thalweg_remote::{Cause, Condition, Operation, Part, Store, StoreError};
+use thalweg_tiering::{Cause, Condition, Operation, Part, Store, StoreError};
 use thalweg_storage::object::CATALOG_FOLDER;
 
 use crate::base::Monotonic;

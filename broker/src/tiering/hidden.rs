@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use thalweg_protocol::{Offset, TimestampMs, TopicName, TopicPartition};
-use thalweg_remote::{Cause, Chain, Objects, RemoteError, is_loss_mark, object_names};
+use thalweg_tiering::{Cause, Chain, Objects, RemoteError, is_loss_mark, object_names};
 use thalweg_storage::{Head, LogReader, RetentionLimits};
 
 use super::log_starts::start_by_objects;

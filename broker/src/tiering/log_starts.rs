@@ -10,7 +10,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
-use thalweg_remote::{Chain, Oldest};
+use thalweg_tiering::{Chain, Oldest};
 use thalweg_storage::object::ObjectRef;
 use thalweg_storage::{ActivePolicy, Head, RetentionLimits, RetentionState, SegmentAge, expired};
 

@@ -12,7 +12,7 @@
 //! stay as they are. Reads no clock and starts no task.
 
 use thalweg_protocol::Offset;
-use thalweg_remote::{Cause, Chain, Condition, Depth, Objects, Part, RemoteError, loss_mark};
+use thalweg_tiering::{Cause, Chain, Condition, Depth, Objects, Part, RemoteError, loss_mark};
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectRef, Trailer};
 
 use super::led::Led;

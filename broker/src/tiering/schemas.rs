@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use thalweg_protocol::LeaderEpoch;
 use thalweg_registry::Registry;
-use thalweg_remote::{Cause, Condition, Part, Store, StoreError};
+use thalweg_tiering::{Cause, Condition, Part, Store, StoreError};
 use thalweg_storage::object::SCHEMAS_FOLDER;
 
 use super::catalogs::names_in;

@@ -14,7 +14,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
-use thalweg_remote::{Store, StoreError};
+use thalweg_tiering::{Store, StoreError};
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName};
 
 use super::catalogs::{names_in, read_catalog};

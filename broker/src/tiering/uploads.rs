@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{DirectoryId, TopicPartition};
-use thalweg_remote::Chain;
+use thalweg_tiering::Chain;
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList};
 
 pub use self::building::{BuildOrder, UploadFacts};

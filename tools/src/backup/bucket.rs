@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use rustix::fs::Mode;
 use thalweg_operations::failure::Failure;
-use thalweg_remote::{
+use thalweg_tiering::{
     Backend, Cause, Condition, Content, Part, Patience, Reply, Store, StoreClient, StoreError,
     Version,
 };

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use thalweg_operations::failure::Failure;
-use thalweg_remote::{Backend, OpenError, StoreOptions};
+use thalweg_tiering::{Backend, OpenError, StoreOptions};
 
 use super::bucket::Bucket;
 use super::disk::Disk;

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, TopicPartition};
-use thalweg_remote::{Cache, Purpose};
+use thalweg_tiering::{Cache, Purpose};
 
 use super::{Item, Request, Response};
 use crate::api::in_pool::ITEMS_AT_ONCE;

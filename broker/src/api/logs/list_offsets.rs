@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use thalweg_protocol::{Isolation, LeaderEpoch, TopicPartition};
-use thalweg_remote::Cache;
+use thalweg_tiering::Cache;
 use tokio::time::Instant;
 
 use crate::api::call::NO_CLIENTS;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use thalweg_protocol::{BrokerId, ErrorCode};
-use thalweg_remote::Cache;
+use thalweg_tiering::Cache;
 use thalweg_storage::Read;
 use tokio_util::sync::CancellationToken;
 

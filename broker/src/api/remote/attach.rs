@@ -7,7 +7,7 @@ use futures_util::{FutureExt, StreamExt, stream};
 use thalweg_protocol::native::{
     AttachRemoteRequest, AttachRemoteResponse, HiddenRecords, ReplacedRecords,
 };
-use thalweg_remote::{Cause, Chain, Objects, Part, Store};
+use thalweg_tiering::{Cause, Chain, Objects, Part, Store};
 use thalweg_storage::object::PendingMarker;
 use tokio::time::{Instant, timeout_at};
 

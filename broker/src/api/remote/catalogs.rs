@@ -1,7 +1,7 @@
 //! Reads the catalogs in the store, for a short time. The client continues with further requests.
 
 use thalweg_protocol::native::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};
-use thalweg_remote::{Store, StoreError};
+use thalweg_tiering::{Store, StoreError};
 use thalweg_storage::object::CATALOG_FOLDER;
 use tokio::time::Instant;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::native::SCHEMAS_TOPIC;
-use thalweg_remote::Store;
+use thalweg_tiering::Store;
 
 use super::store::store_failed;
 use crate::api::registry::{create_topic, leadership};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::DescribedCatalog;
-use thalweg_remote::{Objects, StoreError};
+use thalweg_tiering::{Objects, StoreError};
 use tokio::time::Instant;
 
 use crate::api::{Failure, Services};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::native::{DamagedObject, VerifyRemoteRequest, VerifyRemoteResponse};
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
-use thalweg_remote::{Chain, Depth, Objects, RemoteError};
+use thalweg_tiering::{Chain, Depth, Objects, RemoteError};
 use tokio::time::Instant;
 
 use super::store::{in_time, objects, step_end, store_failed};

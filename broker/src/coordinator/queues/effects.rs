@@ -12,7 +12,7 @@ use thalweg_protocol::{
     TopicPartition,
 };
 use thalweg_queues::{Chunk, Letter, Letters, Read, ShareId};
-use thalweg_remote::Purpose;
+use thalweg_tiering::Purpose;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 

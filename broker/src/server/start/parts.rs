@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use thalweg_remote::Cache;
+use thalweg_tiering::Cache;
 
 use super::addresses::report_problems;
 use super::error::StartError;

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use thalweg_remote::{Backend, Cache, OpenError, Patience, StoreClient, StoreOptions};
+use thalweg_tiering::{Backend, Cache, OpenError, Patience, StoreClient, StoreOptions};
 use tokio::sync::watch;
 
 use super::error::StartError;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_foundation::MutexExt;
-use thalweg_remote::Objects;
+use thalweg_tiering::Objects;
 use tokio::sync::watch;
 
 use super::options::TieringOptions;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_remote::Objects;
+use thalweg_tiering::Objects;
 use tokio::sync::watch;
 use tokio::time::{Interval, MissedTickBehavior};
 

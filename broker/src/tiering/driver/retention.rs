@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::Offset;
-use thalweg_remote::{Chain, Objects, Oldest};
+use thalweg_tiering::{Chain, Objects, Oldest};
 use tokio::sync::watch;
 
 use super::directory_reads::DirectoryReads;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
-use thalweg_remote::Objects;
+use thalweg_tiering::Objects;
 use tokio::time::{Instant, timeout};
 
 use super::options::TieringOptions;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
-use thalweg_remote::Objects;
+use thalweg_tiering::Objects;
 use thalweg_storage::object::{BuiltObject, ObjectList};
 use tokio::sync::watch;
 

@@ -1,7 +1,7 @@
 //! Retention over objects and local records, with and without the list of objects.
 
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
-use thalweg_remote::{Chain, Oldest};
+use thalweg_tiering::{Chain, Oldest};
 use thalweg_storage::object::{ObjectName, ObjectRef};
 use thalweg_storage::{Head, RetentionLimits, SegmentAge, Suspicion};
 

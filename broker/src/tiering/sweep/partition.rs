@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
-use thalweg_remote::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_names};
+use thalweg_tiering::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_names};
 use thalweg_storage::Head;
 use thalweg_storage::object::{ObjectName, ObjectRef};
 

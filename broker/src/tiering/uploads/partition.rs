@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset};
-use thalweg_remote::Chain;
+use thalweg_tiering::Chain;
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef, PendingMarker};
 
 use super::arrivals::Arrivals;

@@ -2,7 +2,7 @@
 
 use thalweg_broker::partition::{Fetched, Partition, PartitionError};
 use thalweg_protocol::batch::BatchHeader;
-use thalweg_remote::{Cause, Chain, Operation, RemoteError, StoreError};
+use thalweg_tiering::{Cause, Chain, Operation, RemoteError, StoreError};
 
 use super::process::ProcessContext;
 use super::tiering::at_once;

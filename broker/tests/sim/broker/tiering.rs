@@ -13,7 +13,7 @@ use thalweg_broker::tiering::{
     store_catalog,
 };
 use thalweg_protocol::BrokerId;
-use thalweg_remote::{Chain, Objects};
+use thalweg_tiering::{Chain, Objects};
 
 use super::process::ProcessContext;
 use super::submissions::{Purpose, Submissions};

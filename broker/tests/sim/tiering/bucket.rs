@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use thalweg_remote::{
+use thalweg_tiering::{
     Cause, Condition, Content, Listing, Operation, Part, Reply, SimFaults, SimStore, Store,
     StoreError, Version,
 };

@@ -11,7 +11,7 @@ use thalweg_broker::cluster::{
 };
 use thalweg_broker::tiering::{TakeOvers, VERSIONS_KEPT, newest_catalog};
 use thalweg_protocol::{PartitionIndex, TopicPartition};
-use thalweg_remote::{Objects, Part, SimFaults, SimStore, Store};
+use thalweg_tiering::{Objects, Part, SimFaults, SimStore, Store};
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName};
 
 use super::bucket::Bucket;

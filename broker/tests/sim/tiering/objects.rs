@@ -8,7 +8,7 @@ use bytes::Bytes;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{AbortFilter, BatchReader};
 use thalweg_protocol::{AbortedTransaction, Isolation, Offset, ProducerId, TopicPartition};
-use thalweg_remote::{Chain, Objects};
+use thalweg_tiering::{Chain, Objects};
 use thalweg_storage::Head;
 use thalweg_storage::object::{BlockRead, ObjectRef, Seams};
 

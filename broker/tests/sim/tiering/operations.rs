@@ -6,7 +6,7 @@ use std::time::Duration;
 use thalweg_broker::cluster::{ControllerRequest, StartRaise, Topic, TopicSelector};
 use thalweg_broker::partition::{Partition, PartitionError};
 use thalweg_protocol::{Offset, TopicPartition};
-use thalweg_remote::{Cause, SimFaults};
+use thalweg_tiering::{Cause, SimFaults};
 
 use super::course::{Given, PASSING_TOPIC, tiered_topics};
 use super::plan::{ENABLE, STOP_UPLOADS};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_broker::tiering::{SweepOptions, UploadOptions};
-use thalweg_remote::Objects;
+use thalweg_tiering::Objects;
 use thalweg_storage::object::ObjectLimits;
 
 pub const ENABLE: &str = "remote.storage.enable";

@@ -6,7 +6,7 @@ use thalweg_broker::cluster::{ClusterCall, ControllerRequest, StoreClaim};
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::Offset;
-use thalweg_remote::SimStore;
+use thalweg_tiering::SimStore;
 use thalweg_storage::Head;
 
 use super::bucket::Bucket;

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tempfile::TempDir;
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, S3Mock};
 use thalweg_harness::{runtime, until_blocking};
-use thalweg_remote::{Backend, Cause, Condition, Part, Store, StoreOptions};
+use thalweg_tiering::{Backend, Cause, Condition, Part, Store, StoreOptions};
 
 pub struct Bucket {
     /// Without a slash at its end.

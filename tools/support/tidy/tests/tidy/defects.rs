@@ -11,7 +11,7 @@ use crate::source::Source;
 const LIST: &str = "broker/foundation/src/defects.rs";
 
 /// The tests of these packages name defects only as samples.
-const TOOLS: [&str; 2] = ["tools/harness/", "tools/tidy/"];
+const TOOLS: [&str; 2] = ["tools/support/harness/", "tools/support/tidy/"];
 
 /// Finds each `planted(…)` that is not the whole condition of an `if` statement without `else`.
 pub(crate) fn misplaced(files: &[Source]) -> Vec<String> {
@@ -115,7 +115,7 @@ fn defect_without_a_test_is_found() {
     };
     assert_eq!(check("broker/tests/a.rs", "[(Defect::SkipSync, LOST)]"), 0);
     assert_eq!(check("tools/tests/a.rs", "[(\"other,skip-sync\", LOST)]"), 0);
-    for path in ["broker/src/a.rs", "tools/harness/src/tests.rs"] {
+    for path in ["broker/src/a.rs", "tools/support/harness/src/tests.rs"] {
         assert_eq!(check(path, "Defect::SkipSync"), 1, "{path}");
     }
     for code in [

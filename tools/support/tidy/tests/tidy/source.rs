@@ -35,7 +35,7 @@ impl Source {
 
 /// The root folder of the workspace.
 pub(crate) fn workspace() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("a workspace").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).expect("a workspace").to_owned()
 }
 
 /// The packages' Rust files.

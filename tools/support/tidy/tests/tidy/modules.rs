@@ -24,7 +24,7 @@ const LAYERS: &[(&str, Layers)] = &[
         ],
     ),
     ("broker/base/src/", &["config problems", "metrics transport"]),
-    ("broker/remote/src/", &["store", "backend objects", "cache"]),
+    ("broker/tiering/src/", &["store", "backend objects", "cache"]),
     ("broker/partition/src/", &["state disk", "driver", "background"]),
     (
         "broker/src/",
