@@ -1,7 +1,8 @@
-//! Compares appends to a log with bare positional writes of the same bytes, with and without a sync.
+//! Compares appends to a log with bare positional writes of the same bytes, with and without a
+//! sync.
 //!
-//! Also compares positional writes with stores through a writable memory map, with and without concurrent write-back by the
-//! kernel.
+//! Also compares positional writes with stores through a writable memory map, with and without
+//! concurrent write-back by the kernel.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -18,7 +19,8 @@ use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, TimestampMs};
 use thalweg_storage::{CheckedBatch, Log};
 
-/// The size after which each file is overwritten from its start, so that the page cache holds it without write-back.
+/// The size after which each file is overwritten from its start, so that the page cache holds it
+/// without write-back.
 const FILE_BYTES: u64 = 256 * 1024 * 1024;
 
 fn append(criterion: &mut Criterion) {
@@ -54,7 +56,8 @@ fn bare_write(group: &mut Group<'_>, bytes: &Bytes) {
     });
 }
 
-/// The control for appends to a log: like a log, it extends its file, and truncates it after the same number of bytes.
+/// The control for appends to a log: like a log, it extends its file, and truncates it after the
+/// same number of bytes.
 fn write_to_new_pages(group: &mut Group<'_>, bytes: &Bytes) {
     let Ok(file) = tempfile::tempfile() else { return };
     let mut position = 0;
@@ -132,8 +135,8 @@ fn write_or_store(group: &mut Group<'_>, bytes: &Bytes, is_written_back: bool) {
 #[expect(unsafe_code, reason = "a store through a map is what is measured")]
 fn store(map: &MmapRaw, position: usize, bytes: &[u8]) {
     assert!(position + bytes.len() <= map.len(), "a store beyond the map");
-    // SAFETY: The range is within the map, as asserted above. Only this benchmark uses the file, which never shrinks, and
-    // there are no references into the map.
+    // SAFETY: The range is within the map, as asserted above. Only this benchmark uses the file,
+    // which never shrinks, and there are no references into the map.
     unsafe {
         std::ptr::copy_nonoverlapping(bytes.as_ptr(), map.as_mut_ptr().add(position), bytes.len());
     }

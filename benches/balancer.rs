@@ -1,4 +1,5 @@
-//! Measures one round of a new balancer over 50,000 partitions with three replicas, in clusters with and without work to do.
+//! Measures one round of a new balancer over 50,000 partitions with three replicas, in clusters
+//! with and without work to do.
 
 use std::time::Duration;
 

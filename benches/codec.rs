@@ -1,4 +1,5 @@
-//! Measures encoding, checking and decoding of batches, with a copy of the same bytes as the control.
+//! Measures encoding, checking and decoding of batches, with a copy of the same bytes as the
+//! control.
 
 use std::hint::black_box;
 

@@ -1,4 +1,5 @@
-//! Measures throughput and CPU time of compaction for each codec, with a copy of the same files as the control.
+//! Measures throughput and CPU time of compaction for each codec, with a copy of the same files as
+//! the control.
 
 use std::cell::RefCell;
 use std::fs;

@@ -1,6 +1,7 @@
 //! Shared by the benchmarks: batches of a given shape, and a log in a temporary folder.
 //!
-//! Compare each figure with the control of the same run: a machine can differ by a factor of two from one minute to the next.
+//! Compare each figure with the control of the same run: a machine can differ by a factor of two
+//! from one minute to the next.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Measures opening a log after an unclean stop, for different numbers of batches above its recovery point.
+//! Measures opening a log after an unclean stop, for different numbers of batches above its
+//! recovery point.
 //!
 //! Recovery reads nothing below that point, so a log without batches above it is the control.
 

@@ -1,9 +1,10 @@
-//! Measures how much a consumer that reads a topic from the beginning slows down a producer, with data in memory and with
-//! data only on disk.
+//! Measures how much a consumer that reads a topic from the beginning slows down a producer, with
+//! data in memory and with data only on disk.
 //!
-//! Mapped files stay in the page cache even after `fadvise`. So the broker is stopped before its files are dropped from the
-//! cache, and then restarted. `fincore` checks that they are gone, and `/proc/<pid>/io` counts what was then read from disk.
-//! Only these two are asserted; all other results are just printed.
+//! Mapped files stay in the page cache even after `fadvise`. So the broker is stopped before its
+//! files are dropped from the cache, and then restarted. `fincore` checks that they are gone, and
+//! `/proc/<pid>/io` counts what was then read from disk. Only these two are asserted; all other
+//! results are just printed.
 
 use std::fmt;
 use std::ops::AddAssign;
@@ -79,7 +80,8 @@ impl fmt::Display for Cost {
     }
 }
 
-/// Measures a producer while a consumer reads from the beginning. The consumer starts again after `again_after` bytes.
+/// Measures a producer while a consumer reads from the beginning. The consumer starts again after
+/// `again_after` bytes.
 fn beside_a_reader(fixture: &Fixture, side: &mut Side, again_after: u64) -> Cost {
     let (pid, me) = (fixture.broker.pid(), std::process::id());
     let (disk, broker, test) = (disk_bytes(pid), cpu_ms(pid), cpu_ms(me));

@@ -1,5 +1,5 @@
-//! Measures how much malformed frames slow down a producer. `KIND` selects one kind of frames, and `RATE` their number per
-//! second.
+//! Measures how much malformed frames slow down a producer. `KIND` selects one kind of frames, and
+//! `RATE` their number per second.
 
 use std::time::Instant;
 

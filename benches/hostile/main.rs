@@ -1,7 +1,8 @@
 //! Measures how much other clients slow down a well-behaved producer. Needs a quiet machine.
 //!
-//! `make bench-hostile` runs all benchmarks, and `ONLY=frames` one of them. `MEASURE=latency` and `MEASURE=speed` run only one
-//! part of `frames` and `readers`. The hostile clients are those of the tests in `tools/tests/hostile`.
+//! `make bench-hostile` runs all benchmarks, and `ONLY=frames` one of them. `MEASURE=latency` and
+//! `MEASURE=speed` run only one part of `frames` and `readers`. The hostile clients are those of
+//! the tests in `tools/tests/hostile`.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -68,8 +68,9 @@ impl Side {
 /// One part of the measurement.
 type Half = fn(&mut Side, &Fixture);
 
-/// Measures with and without the other clients in turn. All latencies come first, because the disk is busy for seconds
-/// after the measurements at full speed. `beside` starts the other clients and then calls the function that it receives.
+/// Measures with and without the other clients in turn. All latencies come first, because the disk
+/// is busy for seconds after the measurements at full speed. `beside` starts the other clients and
+/// then calls the function that it receives.
 pub fn in_turn(fixture: &Fixture, mut beside: impl FnMut(usize, &mut dyn FnMut())) -> (Side, Side) {
     let (mut without, mut with) = (Side::default(), Side::default());
     let halves: [(&str, Half); 2] = [("latency", Side::latency), ("speed", Side::speed)];

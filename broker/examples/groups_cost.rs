@@ -1,4 +1,5 @@
-//! Measures groups without network and disk: a heartbeat among many, the time to a stable group, a load.
+//! Measures groups without network and disk: a heartbeat among many, the time to a stable group, a
+//! load.
 //!
 //! `cargo run --release -p thalweg-broker --all-features --example groups_cost`
 #![allow(
@@ -125,8 +126,8 @@ impl Bench {
         round.answers.into_iter().map(|answer| answer.expect("a good question")).collect()
     }
 
-    /// Lets all members join at the same time, then sends heartbeats until the group is stable. Returns the number of
-    /// heartbeats per member.
+    /// Lets all members join at the same time, then sends heartbeats until the group is stable.
+    /// Returns the number of heartbeats per member.
     fn stabilize(&mut self, group: usize, members: usize) -> (Vec<i32>, usize) {
         let mut epochs = vec![0; members];
         let mut owned: Vec<Option<Vec<TopicPartition>>> = vec![Some(Vec::new()); members];

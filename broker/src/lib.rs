@@ -2,9 +2,9 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! Owns everything between a socket and a log. [`Broker`] starts and stops all parts in the right order; the binary that
-//! runs it, its command line and its log output are in the package `thalweg`. Never prints, never exits the process, never
-//! reads the command line.
+//! Owns everything between a socket and a log. [`Broker`] starts and stops all parts in the right
+//! order; the binary that runs it, its command line and its log output are in the package
+//! `thalweg`. Never prints, never exits the process, never reads the command line.
 //!
 //! The lower layers are packages of their own, which this package exports as modules.
 //! `docs/internals/request-paths.md` has the paths of requests by file name.

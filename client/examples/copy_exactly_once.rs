@@ -1,8 +1,9 @@
 //! Copies a topic exactly once, with its values in upper case.
 //!
 //! Each transaction commits the output together with the offsets of its input. So the process and
-//! the brokers may be killed at any time: no record is lost or copied twice. The id names the group,
-//! its static member and the transactions, so a new process replaces the old one within seconds.
+//! the brokers may be killed at any time: no record is lost or copied twice. The id names the
+//! group, its static member and the transactions, so a new process replaces the old one within
+//! seconds.
 //!
 //! `cargo run -p thalweg-client --example copy_exactly_once -- 127.0.0.1:9092 input output copier`
 

@@ -1,4 +1,5 @@
-//! The program of the crate's front page and of the manual, with the broker's address as an optional argument.
+//! The program of the crate's front page and of the manual, with the broker's address as an
+//! optional argument.
 //!
 //! `cargo run -p thalweg-client --example front_page -- 127.0.0.1:9092`
 

@@ -1,7 +1,8 @@
-//! A worker of a queue: start any number of them, and they share its jobs, whatever the number of partitions.
+//! A worker of a queue: start any number of them, and they share its jobs, whatever the number of
+//! partitions.
 //!
-//! Each job runs in a task of its own. A job that fails is tried again after the queue's back-off. Ctrl-C lets the running jobs
-//! end, and returns the others to the queue.
+//! Each job runs in a task of its own. A job that fails is tried again after the queue's back-off.
+//! Ctrl-C lets the running jobs end, and returns the others to the queue.
 //!
 //! `thalweg queue create mailers --topic mails --create-topics --ordered`
 //!

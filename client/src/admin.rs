@@ -74,7 +74,8 @@ const DESCRIBED_MAX: usize = 500;
 #[derive(Clone, Debug)]
 pub struct Admin {
     pub(crate) router: Arc<Router>,
-    /// After a [survey](Self::survey), the addresses of the brokers that are worth asking, the best first.
+    /// After a [survey](Self::survey), the addresses of the brokers that are worth asking, the best
+    /// first.
     among: Option<Arc<[Arc<str>]>>,
 }
 
@@ -201,8 +202,8 @@ impl Admin {
         Ok(topic)
     }
 
-    /// Like [`Self::describe_topic`], but asks only one broker, whose offsets and sizes may be old or
-    /// unknown. Producers and consumers that this client creates afterwards know the described
+    /// Like [`Self::describe_topic`], but asks only one broker, whose offsets and sizes may be old
+    /// or unknown. Producers and consumers that this client creates afterwards know the described
     /// partitions, even if the topic has just grown or was created again.
     pub async fn describe_topic_metadata(&self, name: &str) -> Result<DescribedTopic, AdminError> {
         let operation = format!("describe topic {name}");
@@ -432,7 +433,8 @@ fn refused(operation: &str, error: ApiError) -> AdminError {
     }
 }
 
-/// Whether every partition may list the replicas that a move adds. A move ends once all replicas are in sync.
+/// Whether every partition may list the replicas that a move adds. A move ends once all replicas
+/// are in sync.
 fn may_all_move(topic: &TopicMetadata) -> bool {
     topic.partitions.iter().all(|it| it.replicas.len() > it.isr.len().max(1))
 }

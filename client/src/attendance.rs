@@ -5,8 +5,8 @@ use std::fmt;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::DescribeClusterResponse;
 
-/// The broker that has sent the description: the only one whose log directories it lists. Another broker may have the
-/// address of the one that was asked.
+/// The broker that has sent the description: the only one whose log directories it lists. Another
+/// broker may have the address of the one that was asked.
 pub(crate) fn responder(cluster: &DescribeClusterResponse) -> Option<BrokerId> {
     cluster.brokers.iter().find(|it| !it.directories.is_empty()).map(|it| it.id)
 }

@@ -1,7 +1,7 @@
 //! The client, which producers, consumers and admins share.
 //!
-//! `Client::producer` and `Client::consumer` are in `producer/builder.rs` and `consumer/builder.rs`,
-//! `Client::search` is in `search/builder.rs`.
+//! `Client::producer` and `Client::consumer` are in `producer/builder.rs` and
+//! `consumer/builder.rs`, `Client::search` is in `search/builder.rs`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -51,8 +51,8 @@ impl Client {
         self.router.waits().longest()
     }
 
-    /// The number of connections opened and lost so far by all clones of this client. Producers and consumers have their
-    /// own statistics.
+    /// The number of connections opened and lost so far by all clones of this client. Producers and
+    /// consumers have their own statistics.
     pub fn stats(&self) -> ClientStats {
         self.router.options().events.stats()
     }

@@ -68,8 +68,8 @@ pub struct ClientBuilder {
 
 impl ClientBuilder {
     /// The addresses of some brokers, as `HOST:PORT`: one comma-separated list or several texts.
-    /// One reachable broker is enough; the client discovers the others. It refuses brokers of another
-    /// cluster than the first one that it reaches, unless its only broker was replaced.
+    /// One reachable broker is enough; the client discovers the others. It refuses brokers of
+    /// another cluster than the first one that it reaches, unless its only broker was replaced.
     pub fn bootstrap(mut self, addresses: impl Addresses) -> Self {
         self.options.bootstrap = addresses.into_addresses();
         self
@@ -114,8 +114,8 @@ impl ClientBuilder {
     ///
     /// A refused login or certificate fails the operation at once, with
     /// [`ErrorCode::AuthenticationFailed`](crate::ErrorCode::AuthenticationFailed). If a broker has
-    /// accepted this client before, the client first retries for two seconds: a broker that has just
-    /// started may not know a new user yet.
+    /// accepted this client before, the client first retries for two seconds: a broker that has
+    /// just started may not know a new user yet.
     pub fn password(mut self, user: impl Into<String>, password: impl Into<String>) -> Self {
         let (user, password) = (user.into(), password.into());
         self.options.credentials = Some(Credentials::Password { user, password });

@@ -1,9 +1,9 @@
 //! A connection to one broker. Requests are sent in order; responses arrive in any order and are
 //! matched by correlation id.
 //!
-//! Owns TLS, the handshake and the login, the map of correlation ids, the limit of requests in flight, and their
-//! deadlines. One task reads and writes; it ends with the last handle. Never retries: that is up to
-//! callers.
+//! Owns TLS, the handshake and the login, the map of correlation ids, the limit of requests in
+//! flight, and their deadlines. One task reads and writes; it ends with the last handle. Never
+//! retries: that is up to callers.
 //!
 //! Invariants: every request gets exactly one outcome, at the latest at its deadline; after a
 //! missed deadline the connection is closed, so that a late response cannot be taken for another

@@ -39,8 +39,8 @@
 //! # }
 //! ```
 //!
-//! A [`TransactionalProducer`] commits records to several partitions together, also with a consumer's
-//! offsets.
+//! A [`TransactionalProducer`] commits records to several partitions together, also with a
+//! consumer's offsets.
 //!
 //! A [`Queue`] hands single records to any number of [workers](Worker), if wanted in order by key.
 //!
@@ -54,10 +54,11 @@
 //! More in the crate's `examples`: `worker_pool` (several processes, each record at least once),
 //! `queue_worker` (concurrent jobs with retries and an orderly stop),
 //! `exactly_once` (stores the offset with the result in an `SQLite` table), `copy_exactly_once`
-//! (reads, transforms and writes in transactions), `replay_yesterday` (reads by time, independent of groups).
+//! (reads, transforms and writes in transactions), `replay_yesterday` (reads by time, independent
+//! of groups).
 //!
-//! Owns routing, batching, pipelining, retries and deadlines. Never blocks a thread after `build`, reads clocks
-//! only in `clock.rs`, and never waits without a deadline.
+//! Owns routing, batching, pipelining, retries and deadlines. Never blocks a thread after `build`,
+//! reads clocks only in `clock.rs`, and never waits without a deadline.
 //!
 //! Invariants: with the default options, a record whose [`Receipt`] resolved to `Ok` is stored
 //! exactly once, in the order of the calls to `send` for its partition; dropping a handle ends its

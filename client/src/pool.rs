@@ -1,7 +1,7 @@
 //! The connections to all brokers: at most one for each broker and lane, opened when first needed.
 //!
-//! Owns the circuit breakers, which pause repeatedly failing brokers, and refuses brokers of another
-//! cluster. Knows addresses, but not leaders.
+//! Owns the circuit breakers, which pause repeatedly failing brokers, and refuses brokers of
+//! another cluster. Knows addresses, but not leaders.
 
 mod binding;
 

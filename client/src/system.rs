@@ -13,7 +13,8 @@ mod linux {
     use rustix::time::{ClockId, clock_gettime};
     use socket2::SockRef;
 
-    /// The time since 1970: at most one kernel tick (1 to 4 ms) late, but read in 5 ns instead of 40 ns.
+    /// The time since 1970: at most one kernel tick (1 to 4 ms) late, but read in 5 ns instead of
+    /// 40 ns.
     #[inline]
     pub(crate) fn coarse_wall_clock() -> Option<Duration> {
         clock_gettime(ClockId::RealtimeCoarse).try_into().ok()

@@ -101,7 +101,8 @@ impl LoadedTls {
         connected.map_err(|error| failure(address, &error.into()))
     }
 
-    /// Reads the files again. Keeps the configuration if they are unusable, as in the middle of a renewal.
+    /// Reads the files again. Keeps the configuration if they are unusable, as in the middle of a
+    /// renewal.
     pub(crate) async fn reload(&self) {
         let files = self.files.clone();
         match spawn_blocking(move || files.read()).await {

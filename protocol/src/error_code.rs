@@ -137,7 +137,8 @@ codes! {
     OffsetOutOfRange = 60, Never, "offset out of range";
     /// The bytes at this offset are damaged; the response has the next undamaged offset.
     Corrupt = 61, Never, "corrupt log range";
-    /// The log that the reader followed was truncated; the response has the offset to continue from.
+    /// The log that the reader followed was truncated; the response has the offset to continue
+    /// from.
     LogTruncated = 62, Never, "log truncated";
 
     // Writing

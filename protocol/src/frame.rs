@@ -75,7 +75,8 @@ pub struct FrameReader {
     spares: Option<Spares>,
     /// Whether the buffer was allocated for a whole large frame.
     is_large: bool,
-    /// Whether the last frame was larger than one read. The next frame is then likely to need a buffer of its own, too.
+    /// Whether the last frame was larger than one read. The next frame is then likely to need a
+    /// buffer of its own, too.
     follows_large: bool,
 }
 
@@ -126,8 +127,8 @@ impl FrameReader {
         &mut self.buffer
     }
 
-    /// Allocates the rest of the announced frame at once, so that its bytes are not copied while they
-    /// arrive. For callers that limit the memory of all their frames themselves.
+    /// Allocates the rest of the announced frame at once, so that its bytes are not copied while
+    /// they arrive. For callers that limit the memory of all their frames themselves.
     pub fn reserve_frame(&mut self) {
         let missing_bytes = self.announced().map_or(0, |length| self.missing_bytes(length));
         let whole_bytes = self.buffer.len() + missing_bytes;

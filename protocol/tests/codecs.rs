@@ -1,4 +1,5 @@
-//! Tests the codecs of record batches and of both protocols. Each module says what it proves, and how.
+//! Tests the codecs of record batches and of both protocols. Each module says what it proves, and
+//! how.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -35,7 +35,8 @@ pub(crate) struct Broker {
 }
 
 impl Broker {
-    /// Starts this program as a broker, with its data in `folder`, on these addresses and with these settings.
+    /// Starts this program as a broker, with its data in `folder`, on these addresses and with
+    /// these settings.
     pub(crate) async fn start(
         folder: &Path,
         address: &str,

@@ -175,7 +175,8 @@ enum Command {
 }
 
 impl Cli {
-    /// Parses the arguments of this process. Prints the help or a usage error and exits, if they ask for that.
+    /// Parses the arguments of this process. Prints the help or a usage error and exits, if they
+    /// ask for that.
     pub(crate) fn from_arguments() -> Self {
         let mut command = verbs::with_synonyms(help::with_headings(Self::command()));
         let mut matches = command.get_matches_mut();

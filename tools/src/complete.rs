@@ -1,4 +1,5 @@
-//! Shell completion of commands and options, and of the names of topics, groups, brokers and contexts.
+//! Shell completion of commands and options, and of the names of topics, groups, brokers and
+//! contexts.
 //!
 //! Names from a broker are left out if it does not answer at once.
 

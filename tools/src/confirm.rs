@@ -49,7 +49,8 @@ pub(crate) fn can_ask(console: &Console) -> bool {
     console.errors_are_terminal() && io::IsTerminal::is_terminal(&io::stdin())
 }
 
-/// Prints the consequences and asks for the item's name. Fails without a terminal, or if another text is entered.
+/// Prints the consequences and asks for the item's name. Fails without a terminal, or if another
+/// text is entered.
 pub(crate) fn agree(
     console: &Console,
     consequence: &str,

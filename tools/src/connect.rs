@@ -26,12 +26,13 @@ const LOOK: Duration = Duration::from_millis(100);
 /// The options for the broker's address, the timeout, TLS and the login.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Connect {
-    /// Broker addresses, separated by commas; one that answers is enough (default: `THALWEG_BROKER`, or else the context in
-    /// use, or else 127.0.0.1:9092)
+    /// Broker addresses, separated by commas; one that answers is enough (default:
+    /// `THALWEG_BROKER`, or else the context in use, or else 127.0.0.1:9092)
     #[arg(long, value_name = "HOST:PORT[,…]")]
     pub(crate) broker: Option<String>,
 
-    /// The name of a connection that was stored with `thalweg context add` (default: `THALWEG_CONTEXT`)
+    /// The name of a connection that was stored with `thalweg context add` (default:
+    /// `THALWEG_CONTEXT`)
     #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(complete::contexts))]
     pub(crate) context: Option<String>,
 
@@ -44,8 +45,8 @@ pub(crate) struct Connect {
 }
 
 impl Connect {
-    /// A client with these options, which connects with its first request. Called on a runtime, it also prints a message on
-    /// standard error when an answer takes long.
+    /// A client with these options, which connects with its first request. Called on a runtime, it
+    /// also prints a message on standard error when an answer takes long.
     pub(crate) fn client(&self) -> Result<Client, Failure> {
         Self::build(self.builder()?)
     }

@@ -1,6 +1,7 @@
 //! Output: results go to standard output as tables or JSON, messages to standard error.
 //!
-//! Escapes control and bidirectional characters in everything but records and files, so that no command can forget it.
+//! Escapes control and bidirectional characters in everything but records and files, so that no
+//! command can forget it.
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::task::{Context, Poll};
@@ -157,8 +158,8 @@ impl Console {
         self.out.flush()
     }
 
-    /// For commands that wait for something to print: flushes the buffer, and becomes ready with an error when the reader of
-    /// the output has closed it.
+    /// For commands that wait for something to print: flushes the buffer, and becomes ready with an
+    /// error when the reader of the output has closed it.
     pub(crate) fn poll_closed(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
         if let Err(error) = self.flush() {
             return Poll::Ready(error);

@@ -1,4 +1,5 @@
-//! Keeps the texts of clients from commanding a terminal, in output that has several lines or is JSON.
+//! Keeps the texts of clients from commanding a terminal, in output that has several lines or is
+//! JSON.
 
 use std::fmt::Write;
 

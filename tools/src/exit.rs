@@ -18,7 +18,8 @@ pub(crate) fn report(failure: &Failure) -> ExitCode {
     ExitCode::from(code)
 }
 
-/// For programs whose log is in JSON: logs the message, so that every line on standard error is JSON.
+/// For programs whose log is in JSON: logs the message, so that every line on standard error is
+/// JSON.
 pub(crate) fn logged(failure: Failure) -> Failure {
     let (text, code) = match failure {
         Failure::Failed(_, text) => (text, 1),

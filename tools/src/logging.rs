@@ -12,7 +12,8 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::{colour, escape};
 
-/// The modules of `thalweg_broker` whose code lies in other packages, each with the paths under which it logs there.
+/// The modules of `thalweg_broker` whose code lies in other packages, each with the paths under
+/// which it logs there.
 const PACKAGES: &[(&str, &[&str])] = &[
     ("thalweg_broker::auth", &["thalweg_auth"]),
     ("thalweg_broker::base", &["thalweg_base"]),
@@ -35,7 +36,8 @@ const PACKAGES: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Applies the levels of `thalweg_broker` and its modules to their packages, unless these have levels of their own.
+/// Applies the levels of `thalweg_broker` and its modules to their packages, unless these have
+/// levels of their own.
 fn with_packages(wanted: Targets) -> Targets {
     let mut levels: Vec<_> = wanted.iter().collect();
     // A later level for the same target wins, so the most specific target comes last.
@@ -53,7 +55,8 @@ fn with_packages(wanted: Targets) -> Targets {
     all.with_targets(wanted)
 }
 
-/// Keeps each event on one line. Otherwise a client id or a group's name could forge lines, also those of the audit log.
+/// Keeps each event on one line. Otherwise a client id or a group's name could forge lines, also
+/// those of the audit log.
 struct EscapedFields;
 
 impl<'writer> FormatFields<'writer> for EscapedFields {
@@ -102,8 +105,8 @@ pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
     problem
 }
 
-/// Sets up the log of client commands: warnings, and more with each `--verbose`. Warnings of the client library are omitted,
-/// because the commands print them as plain sentences.
+/// Sets up the log of client commands: warnings, and more with each `--verbose`. Warnings of the
+/// client library are omitted, because the commands print them as plain sentences.
 pub(crate) fn for_clients(verbose: u8) {
     let level = match verbose {
         0 => LevelFilter::WARN,

@@ -1,8 +1,8 @@
 //! The command line of Thalweg: the broker, and tools for its users and operators.
 //!
-//! Owns arguments, output, exit codes and log output. The broker is a library that [`serve`] runs; all other
-//! commands except `log`, `completions` and `man` use the client library.
-//! Exit codes: 0 success, 1 a failed operation, 2 bad usage.
+//! Owns arguments, output, exit codes and log output. The broker is a library that [`serve`] runs;
+//! all other commands except `log`, `completions` and `man` use the client library. Exit codes: 0
+//! success, 1 a failed operation, 2 bad usage.
 
 mod access;
 mod backup;

@@ -1,4 +1,5 @@
-//! Detects that the reader of standard output is gone while a command waits for records and writes nothing.
+//! Detects that the reader of standard output is gone while a command waits for records and writes
+//! nothing.
 
 use std::io::{self, IsTerminal};
 use std::task::{Context, Poll};
@@ -7,7 +8,8 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use tokio::sync::oneshot;
 
-/// Watches the other end of a pipe or socket. The end of a terminal is reported by a signal instead.
+/// Watches the other end of a pipe or socket. The end of a terminal is reported by a signal
+/// instead.
 #[derive(Debug)]
 pub(crate) struct OutputReader {
     gone: Option<oneshot::Receiver<()>>,
@@ -53,7 +55,8 @@ pub(crate) fn is_reader_gone() -> bool {
 /// Succeeds when the other end is closed, which never happens to a file. Fails after `wait_max`.
 fn wait_until_gone(wait_max: Option<&Timespec>) -> Result<(), Errno> {
     let stdout = io::stdout();
-    // Linux reports errors and hang-ups anyway, but macOS ignores a descriptor without requested events.
+    // Linux reports errors and hang-ups anyway, but macOS ignores a descriptor without requested
+    // events.
     let mut watched = [PollFd::new(&stdout, PollFlags::HUP)];
     loop {
         match poll(&mut watched, wait_max) {

@@ -1,4 +1,5 @@
-//! `thalweg ready`: the answer of `/readyz` as an exit code, for containers that have neither a shell nor curl.
+//! `thalweg ready`: the answer of `/readyz` as an exit code, for containers that have neither a
+//! shell nor curl.
 //!
 //! Needs neither a certificate nor a login, because every broker serves this path over plain HTTP.
 
@@ -21,7 +22,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(8);
 /// Options of `thalweg ready`.
 #[derive(Debug, Args)]
 pub(crate) struct ReadyArgs {
-    /// The broker's address for health checks (default: `http_address` in the environment or the file, else 127.0.0.1:9644)
+    /// The broker's address for health checks (default: `http_address` in the environment or the
+    /// file, else 127.0.0.1:9644)
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<Address>,
 

@@ -21,8 +21,9 @@ const WARNINGS_MAX: usize = 10;
 /// The options of a client command. Their variables are those of the broker's settings.
 #[derive(Debug, Args)]
 pub(crate) struct RegistryArgs {
-    /// The registry with whose schemas Avro, Protobuf and JSON Schema records are decoded into JSON: a URL, cluster or off
-    /// (default: the cluster's, but values and keys that are printed into a pipe or a file keep their bytes)
+    /// The registry with whose schemas Avro, Protobuf and JSON Schema records are decoded into
+    /// JSON: a URL, cluster or off (default: the cluster's, but values and keys that are printed
+    /// into a pipe or a file keep their bytes)
     #[arg(id = "schema_registry", long = "schema-registry", value_name = "URL")]
     #[arg(env = "THALWEG_SCHEMA_REGISTRY__URL", hide_env_values = true)]
     url: Option<String>,
@@ -76,14 +77,15 @@ impl RegistryArgs {
         self.url.is_some()
     }
 
-    /// Whether formats that print exact bytes get JSON instead. A program that has not asked for that may be copying records.
+    /// Whether formats that print exact bytes get JSON instead. A program that has not asked for
+    /// that may be copying records.
     pub(crate) const fn decodes_raw_output(&self, console: &Console) -> bool {
         self.is_given() || console.is_terminal()
     }
 }
 
-/// Decodes the records that a command prints, and warns once for each schema that fails, leaves a field raw or
-/// allows two readings.
+/// Decodes the records that a command prints, and warns once for each schema that fails, leaves a
+/// field raw or allows two readings.
 pub(crate) struct WarningDecoder {
     decoder: Decoder,
     encoding: Encoding,

@@ -57,18 +57,20 @@ pub(crate) struct ServeArgs {
     #[arg(long)]
     kafka_env: bool,
 
-    /// Use the defaults for a container: data in /var/lib/thalweg/data, port 9092 for the host, 29092 for other containers,
-    /// 9644 for metrics; includes --kafka-env
+    /// Use the defaults for a container: data in /var/lib/thalweg/data, port 9092 for the host,
+    /// 29092 for other containers, 9644 for metrics; includes --kafka-env
     #[arg(long, env = "THALWEG_CONTAINER", value_parser = BoolishValueParser::new())]
     container: bool,
 
-    /// The address at which the container's port 9092 is published (default 127.0.0.1:9092); replaces the setting `listeners`
+    /// The address at which the container's port 9092 is published (default 127.0.0.1:9092);
+    /// replaces the setting `listeners`
     #[arg(long, value_name = "HOST:PORT", env = "THALWEG_ADVERTISE")]
     #[arg(requires = "container", conflicts_with = "listen")]
     advertise: Option<Address>,
 
-    /// Require TLS and logins. The first start creates a CA, a certificate and the admin's password in the folder (default
-    /// ./thalweg-security); commands get a context in which they log in as admin
+    /// Require TLS and logins. The first start creates a CA, a certificate and the admin's password
+    /// in the folder (default ./thalweg-security); commands get a context in which they log in as
+    /// admin
     #[arg(long, value_name = "FOLDER", num_args = 0..=1, default_missing_value = "thalweg-security")]
     secure: Option<PathBuf>,
 
@@ -80,17 +82,19 @@ pub(crate) struct ServeArgs {
     #[arg(long = "listen", value_name = "HOST:PORT")]
     listen: Vec<String>,
 
-    /// Address for the console, the HTTP API, metrics and health checks, or "off" (default 127.0.0.1:9644)
+    /// Address for the console, the HTTP API, metrics and health checks, or "off" (default
+    /// 127.0.0.1:9644)
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
 
-    /// The registry with whose schemas the console and the HTTP API decode Avro, Protobuf and JSON Schema records, or
-    /// off (default: the cluster's own registry)
+    /// The registry with whose schemas the console and the HTTP API decode Avro, Protobuf and JSON
+    /// Schema records, or off (default: the cluster's own registry)
     #[arg(long, value_name = "URL")]
     schema_registry: Option<String>,
 
-    /// Join the cluster of these brokers, or form one with them if all are new and have the same list; without it the first
-    /// start forms a cluster. On one machine, ports and folder are chosen
+    /// Join the cluster of these brokers, or form one with them if all are new and have the same
+    /// list; without it the first start forms a cluster. On one machine, ports and folder are
+    /// chosen
     #[arg(long, value_name = "HOST:PORT,…")]
     join: Option<String>,
 
@@ -102,11 +106,13 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "NAME")]
     rack: Option<String>,
 
-    /// This broker's id in its cluster (default 1; assigned by the cluster when the broker joins one)
+    /// This broker's id in its cluster (default 1; assigned by the cluster when the broker joins
+    /// one)
     #[arg(long, value_name = "NUMBER")]
     node_id: Option<String>,
 
-    /// Names this broker alone, as ID@HOST:PORT, to keep it the only controller of the cluster that it forms
+    /// Names this broker alone, as ID@HOST:PORT, to keep it the only controller of the cluster that
+    /// it forms
     #[arg(long, value_name = "ID@HOST:PORT,…")]
     voters: Option<String>,
 
@@ -114,7 +120,8 @@ pub(crate) struct ServeArgs {
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<String>,
 
-    /// Log only warnings and errors, as `log.level=warn` does; the audit log then needs `audit.file`
+    /// Log only warnings and errors, as `log.level=warn` does; the audit log then needs
+    /// `audit.file`
     #[arg(short, long)]
     quiet: bool,
 
@@ -127,8 +134,9 @@ pub(crate) struct ServeArgs {
 
 #[derive(Debug, Args)]
 struct LifetimeArgs {
-    /// Run a broker for a test: free ports, no delay for new groups, and data that is deleted at the end. It prints one line
-    /// with its addresses, and takes no settings from a file or the environment; includes --quiet
+    /// Run a broker for a test: free ports, no delay for new groups, and data that is deleted at
+    /// the end. It prints one line with its addresses, and takes no settings from a file or the
+    /// environment; includes --quiet
     #[arg(long, conflicts_with_all = ["data_dirs", "join", "secure", "kafka_env"])]
     temporary: bool,
 
@@ -355,8 +363,8 @@ fn environment() -> impl Iterator<Item = (String, String)> {
     texts.filter(move |(name, _)| is_setting(name))
 }
 
-/// The path from the root, for people who do not know the working directory. It stays relative if this user may not enter a
-/// parent of that directory.
+/// The path from the root, for people who do not know the working directory. It stays relative if
+/// this user may not enter a parent of that directory.
 fn absolute(path: &Path) -> PathBuf {
     let reachable = std::env::current_dir().and_then(std::fs::metadata);
     reachable.and_then(|_| std::path::absolute(path)).unwrap_or_else(|_| path.to_owned())
@@ -429,7 +437,8 @@ fn membership(id: Option<BrokerId>, image: &Image) -> String {
 }
 
 impl Ready {
-    /// Prints the announcement for people on standard error; with `--output json` then one line on standard output.
+    /// Prints the announcement for people on standard error; with `--output json` then one line on
+    /// standard output.
     fn announce(&self, console: &mut Console, format: LogFormat) -> Result<(), Failure> {
         if self.only_line.is_none() {
             self.tell_people(console, format);

@@ -13,7 +13,8 @@ use crate::system::ignores_hangup;
 /// Whether the command handles signals itself; stays true until the process ends.
 static ARE_WATCHED: AtomicBool = AtomicBool::new(false);
 
-/// Handles SIGTERM, SIGINT and SIGHUP. SIGHUP stays ignored if it was ignored at the start (`nohup`).
+/// Handles SIGTERM, SIGINT and SIGHUP. SIGHUP stays ignored if it was ignored at the start
+/// (`nohup`).
 #[derive(Debug)]
 pub(crate) struct EndSignals {
     signals: Vec<(&'static str, Signal)>,
@@ -21,8 +22,9 @@ pub(crate) struct EndSignals {
     has_arrived: Arc<AtomicBool>,
 }
 
-/// Makes signals end this process even if it is the first process of a container, where the kernel ignores signals without a
-/// handler. A command that watches for signals itself takes over from this.
+/// Makes signals end this process even if it is the first process of a container, where the kernel
+/// ignores signals without a handler. A command that watches for signals itself takes over from
+/// this.
 pub(crate) fn obey_as_first_process() -> Result<(), Failure> {
     const FIRST: u32 = 1;
     if std::process::id() != FIRST {
@@ -40,7 +42,8 @@ pub(crate) fn obey_as_first_process() -> Result<(), Failure> {
             loop {
                 let signal = signals.next().await;
                 if !ARE_WATCHED.load(Ordering::Relaxed) {
-                    // Use the exit code with which shells report a process that was ended by this signal.
+                    // Use the exit code with which shells report a process that was ended by this
+                    // signal.
                     std::process::exit(match signal {
                         "SIGHUP" => 129,
                         "SIGINT" => 130,

@@ -8,7 +8,8 @@ pub(crate) use linux::{cores, disable_timer_slack, pin_to, preallocate, sync_fil
 pub(crate) use other::{cores, disable_timer_slack, pin_to, preallocate, sync_file_system};
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 
-/// Buffers are often freed on another thread than the thread that allocated them; this allocator is the fastest at that.
+/// Buffers are often freed on another thread than the thread that allocated them; this allocator is
+/// the fastest at that.
 #[cfg(target_os = "linux")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -16,8 +17,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The highest soft limit of open files that every release of macOS accepts and honours.
 const OPEN_MAX: u64 = 10_240;
 
-/// Raises the soft limit of open files to the hard one. systemd and others start programs with a soft limit of 1,024, for
-/// programs that cannot handle more.
+/// Raises the soft limit of open files to the hard one. systemd and others start programs with a
+/// soft limit of 1,024, for programs that cannot handle more.
 pub(crate) fn raise_open_files_max() -> rustix::io::Result<()> {
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: open_files_max(limit), ..limit })

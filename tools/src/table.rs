@@ -1,6 +1,7 @@
 //! Tables with aligned columns that fit the terminal.
 //!
-//! Owns the text of a table; [`layout`] chooses columns and widths. Output to a pipe has every column at its full width.
+//! Owns the text of a table; [`layout`] chooses columns and widths. Output to a pipe has every
+//! column at its full width.
 
 mod layout;
 
@@ -39,8 +40,9 @@ impl Cell {
 }
 
 impl Table {
-    /// A table with these columns. Characters before a name set its properties: `#` for numbers; `~` for remarks, which may
-    /// be printed below their row; then `?` for a column that may be omitted on narrow terminals.
+    /// A table with these columns. Characters before a name set its properties: `#` for numbers;
+    /// `~` for remarks, which may be printed below their row; then `?` for a column that may be
+    /// omitted on narrow terminals.
     pub(crate) fn new(heads: &[&'static str]) -> Self {
         let head = |text: &&'static str| {
             let (kind, rest) = match text.as_bytes().first() {
@@ -63,7 +65,8 @@ impl Table {
         Self { heads: heads.iter().map(head).collect(), rows: Vec::new() }
     }
 
-    /// Adds a row. Control and bidirectional characters are escaped, because any cell may come from a client.
+    /// Adds a row. Control and bidirectional characters are escaped, because any cell may come from
+    /// a client.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
         self.rows.push(
             cells.into_iter().map(|text| Cell { text: printable(&text), short: None }).collect(),
@@ -80,8 +83,8 @@ impl Table {
         }
     }
 
-    /// Writes header and rows with `indent` before each line, in lines of at most `width` characters. With `colour` the
-    /// header is bold.
+    /// Writes header and rows with `indent` before each line, in lines of at most `width`
+    /// characters. With `colour` the header is bold.
     pub(crate) fn write(
         &self,
         out: &mut dyn Write,

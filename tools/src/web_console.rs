@@ -58,7 +58,8 @@ impl ConsoleArgs {
 
     async fn serve(self, console: &mut Console) -> Result<(), Failure> {
         let (client, decoder) = (self.connect.builder()?, self.registry.named_decoder()?);
-        // A wrong address or password is reported here, with the options that help, and not in the browser.
+        // A wrong address or password is reported here, with the options that help, and not in the
+        // browser.
         client.clone().build()?.admin().list_topics().await?;
         let mut signals = EndSignals::watch()?;
         let (listener, address) = self.bind().await?;
@@ -139,7 +140,8 @@ async fn with_connection(
     request
 }
 
-/// The address at which a browser on this machine reaches a socket that may be bound to all addresses.
+/// The address at which a browser on this machine reaches a socket that may be bound to all
+/// addresses.
 pub(crate) fn reachable(bound: SocketAddr) -> SocketAddr {
     match bound {
         _ if !bound.ip().is_unspecified() => bound,

@@ -25,7 +25,8 @@ pub(crate) fn width(text: &str) -> usize {
     text.chars().map(is_shown).filter(|is_shown| *is_shown).count()
 }
 
-/// Wraps a cell of a table: after spaces and punctuation, and within words that are longer than a line.
+/// Wraps a cell of a table: after spaces and punctuation, and within words that are longer than a
+/// line.
 pub(crate) fn cell(text: &str, width_max: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     let mut left = width_max;
@@ -50,8 +51,8 @@ pub(crate) fn cell(text: &str, width_max: usize) -> Vec<String> {
 }
 
 /// Wraps sentences at spaces and keeps their indentation. After a short label, such as `killed   process 7`, the following
-/// lines start below the text. Commands in backquotes are never broken, so that they can be copied; neither are the fields of
-/// a line with several, which are separated by three spaces.
+/// lines start below the text. Commands in backquotes are never broken, so that they can be copied;
+/// neither are the fields of a line with several, which are separated by three spaces.
 pub(crate) fn prose(text: &str, width_max: usize) -> String {
     let lines = text.split('\n').map(|line| {
         let content = line.trim_start_matches(' ');
@@ -75,7 +76,8 @@ const FIELD_GAP: &str = "   ";
 
 const LABEL_WIDTH_MAX: usize = 16;
 
-/// Splits a line into a short label with its spaces, and the text; `None` for a line with more columns.
+/// Splits a line into a short label with its spaces, and the text; `None` for a line with more
+/// columns.
 fn labelled(line: &str) -> Option<(&str, &str)> {
     let mut text = line.get(line.find("  ")?..)?.trim_start_matches(' ');
     // The escape code that ends the label's colour belongs to the label.

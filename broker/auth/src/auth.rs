@@ -12,7 +12,8 @@ use crate::reload::Reloader;
 use crate::rights::Authorizer;
 use crate::status::Status;
 
-/// The parts of one broker's security. They exist before the broker has its metadata, and get the image with each call.
+/// The parts of one broker's security. They exist before the broker has its metadata, and get the
+/// image with each call.
 #[derive(Debug)]
 pub struct Auth {
     pub audit: Audit,

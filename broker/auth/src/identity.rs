@@ -42,7 +42,8 @@ pub struct Identity {
     pub principal: Principal,
     /// Those of its token, as ACLs name them: `Group:NAME`.
     pub groups: Arc<[String]>,
-    /// Canonical: a listener on `[::]` sees IPv4 clients at mapped addresses, which no ACL would match.
+    /// Canonical: a listener on `[::]` sees IPv4 clients at mapped addresses, which no ACL would
+    /// match.
     pub address: IpAddr,
     /// Chosen by the client, so it grants nothing.
     pub client_id: Arc<str>,

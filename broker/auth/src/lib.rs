@@ -2,8 +2,9 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! Owns the decisions about clients: whose connection it is, what it may do, and how fast. [`Auth`] holds all parts. Users,
-//! ACLs and quotas are metadata, and come with the image. Never reads or writes a client's socket.
+//! Owns the decisions about clients: whose connection it is, what it may do, and how fast. [`Auth`]
+//! holds all parts. Users, ACLs and quotas are metadata, and come with the image. Never reads or
+//! writes a client's socket.
 //!
 //! # Where things are
 //!

@@ -1,9 +1,11 @@
 //! Reloads certificates, secrets and passwords when their files change.
 //!
-//! Owns the one task that looks at these files. It compares contents, because tools that renew certificates and mount secrets
-//! keep times and swap links. A signal cannot ask for a reload: SIGHUP stops a broker.
+//! Owns the one task that looks at these files. It compares contents, because tools that renew
+//! certificates and mount secrets keep times and swap links. A signal cannot ask for a reload:
+//! SIGHUP stops a broker.
 //!
-//! Invariant: only a value that was loaded without an error, from files that did not change meanwhile, replaces another.
+//! Invariant: only a value that was loaded without an error, from files that did not change
+//! meanwhile, replaces another.
 
 use std::fmt::{self, Display};
 use std::fs::{self, File};
@@ -59,8 +61,8 @@ impl Reloader {
         self.failure.locked().clone()
     }
 
-    /// Calls `load` now, and again whenever one of `files` has changed. After an error the receiver keeps its value.
-    /// `subject` names the value in the log.
+    /// Calls `load` now, and again whenever one of `files` has changed. After an error the receiver
+    /// keeps its value. `subject` names the value in the log.
     pub fn watch<T: Send + Sync + 'static, E: Display>(
         &self,
         subject: &str,
@@ -70,7 +72,8 @@ impl Reloader {
         self.watch_comparing(subject, files, move |_in_use| load())
     }
 
-    /// Like [`Self::watch`], but a reload gets the value in use, so that it can refuse a worse value.
+    /// Like [`Self::watch`], but a reload gets the value in use, so that it can refuse a worse
+    /// value.
     pub fn watch_comparing<T: Send + Sync + 'static, E: Display>(
         &self,
         subject: &str,
@@ -111,7 +114,8 @@ impl Reloader {
         *self.failure.locked() = all.iter().find_map(describe);
     }
 
-    /// A failed load is repeated each time: a certificate may become valid without a change of its file.
+    /// A failed load is repeated each time: a certificate may become valid without a change of its
+    /// file.
     fn reload(&self, watched: &mut Watched) {
         let found = contents(&watched.files);
         if found == watched.in_use {

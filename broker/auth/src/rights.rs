@@ -8,7 +8,8 @@
 //!
 //! [`decide`] is the one decision, for requests and for `thalweg user can`.
 //!
-//! Holds no ACL. Each check reads the image that it is given, so a revocation applies to open connections, too.
+//! Holds no ACL. Each check reads the image that it is given, so a revocation applies to open
+//! connections, too.
 
 mod denied;
 mod resource;
@@ -62,8 +63,8 @@ impl Authorizer {
         Rights { authorizer: Arc::clone(self), identity, is_super_user }
     }
 
-    /// The decision of `enforce` for a user, with the deciding ACL; `None` for a super user. Without an address, only the ACLs
-    /// for every host count.
+    /// The decision of `enforce` for a user, with the deciding ACL; `None` for a super user.
+    /// Without an address, only the ACLs for every host count.
     pub fn explain<'a>(
         &self,
         image: &'a Image,
@@ -88,17 +89,20 @@ impl Rights {
         self.authorizer.mode == AccessMode::Enforce && !self.is_super_user
     }
 
-    /// Whether [`require`](Self::require) may refuse or audit the operation. If not, its resource need not be looked up.
+    /// Whether [`require`](Self::require) may refuse or audit the operation. If not, its resource
+    /// need not be looked up.
     pub fn checks(&self, operation: Operation) -> bool {
         !self.bypasses_acls() || self.audits(operation)
     }
 
-    /// Whether the caller may carry out the operation. Audits nothing, so it suits the entries of lists.
+    /// Whether the caller may carry out the operation. Audits nothing, so it suits the entries of
+    /// lists.
     pub fn allows(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
         !self.is_restricted() || self.is_granted(image, operation, resource)
     }
 
-    /// Checks an operation of the named request. Audits a denial, and an allowed administrative change.
+    /// Checks an operation of the named request. Audits a denial, and an allowed administrative
+    /// change.
     pub fn require(
         &self,
         image: &Image,
@@ -109,14 +113,15 @@ impl Rights {
         self.conclude(self.is_granted(image, operation, resource), request, operation, resource)
     }
 
-    /// Whether an ACL denies the operation to the caller, for lists that another right would show completely.
+    /// Whether an ACL denies the operation to the caller, for lists that another right would show
+    /// completely.
     pub fn denies(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
         self.is_restricted()
             && matches!(self.decision(image, operation, resource), Decision::Denied(_))
     }
 
-    /// Checks an operation on users, ACLs or quotas. The check holds in every mode, and no anonymous caller passes it.
-    /// Otherwise anyone could add an admin before access is enforced.
+    /// Checks an operation on users, ACLs or quotas. The check holds in every mode, and no
+    /// anonymous caller passes it. Otherwise anyone could add an admin before access is enforced.
     pub fn require_for_access(
         &self,
         image: &Image,
@@ -131,8 +136,8 @@ impl Rights {
         Err(self.deny(request, operation, resource))
     }
 
-    /// Checks that the caller may copy the keys of all passwords. No ACL allows that, in any mode. Audits only a denial: the
-    /// caller continues with [`audit_export`](Self::audit_export).
+    /// Checks that the caller may copy the keys of all passwords. No ACL allows that, in any mode.
+    /// Audits only a denial: the caller continues with [`audit_export`](Self::audit_export).
     pub fn require_for_keys(&self, request: &str) -> Result<(), Denied> {
         let (operation, resource) = (Operation::All, Resource::Cluster);
         let principal = &self.identity.principal;
@@ -143,7 +148,8 @@ impl Rights {
         Err(Denied::new(principal, operation, resource, Remedy::SuperUserForKeys))
     }
 
-    /// Checks that the caller may attach the store, which replaces the history of topics. No ACL allows that.
+    /// Checks that the caller may attach the store, which replaces the history of topics. No ACL
+    /// allows that.
     pub fn require_for_store(&self, request: &str) -> Result<(), Denied> {
         let (operation, resource) = (Operation::Alter, Resource::Cluster);
         if !self.is_restricted() {
@@ -153,7 +159,8 @@ impl Rights {
         Err(Denied::new(&self.identity.principal, operation, resource, Remedy::SuperUserForStore))
     }
 
-    /// Audits that the keys of all passwords are sent, or the cause for which they are refused despite the right.
+    /// Audits that the keys of all passwords are sent, or the cause for which they are refused
+    /// despite the right.
     pub fn audit_export(&self, request: &str, refusal: Option<&str>) {
         let outcome = if refusal.is_some() { AuditOutcome::Denied } else { AuditOutcome::Allowed };
         let (operation, resource) = (Operation::All.name(), &Resource::Cluster.label());
@@ -180,7 +187,8 @@ impl Rights {
         self.authorizer.mode == AccessMode::Open || self.is_super_user
     }
 
-    /// Whether the audit log records the operation when it is allowed. It never records reads and writes.
+    /// Whether the audit log records the operation when it is allowed. It never records reads and
+    /// writes.
     fn audits(&self, operation: Operation) -> bool {
         use Operation::{Alter, AlterConfigs, Create, Delete};
         self.authorizer.audits_changes
@@ -248,7 +256,8 @@ impl Rights {
     }
 }
 
-/// The decision for a user that is no super user. Two rights can also come from the ACLs of another resource:
+/// The decision for a user that is no super user. Two rights can also come from the ACLs of another
+/// resource:
 ///
 /// | right | also comes from | unless |
 /// |---|---|---|

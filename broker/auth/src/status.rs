@@ -1,6 +1,7 @@
 //! The clients and requests that a stricter mode would refuse, for `thalweg security status`.
 //!
-//! Owns two bounded tables since the start of the broker. A full table forgets the entry that was seen longest ago.
+//! Owns two bounded tables since the start of the broker. A full table forgets the entry that was
+//! seen longest ago.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -16,7 +16,8 @@ pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + '
     }
 }
 
-/// Runs `work` on this thread, which may be an async worker. Another thread takes over the worker's other tasks.
+/// Runs `work` on this thread, which may be an async worker. Another thread takes over the worker's
+/// other tasks.
 pub fn block_here<T>(work: impl FnOnce() -> T) -> T {
     let flavor = Handle::try_current().map(|runtime| runtime.runtime_flavor());
     if matches!(flavor, Ok(RuntimeFlavor::MultiThread)) {

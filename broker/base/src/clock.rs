@@ -1,7 +1,8 @@
 //! The broker's two clocks: a monotonic one for deadlines, and a wall clock for timestamps.
 //!
-//! Owns all access to the system time in this package; other modules get the time as an argument. The wall clock never
-//! decides the order of records, epochs or leaders. A broker wraps its clocks in a [`GuardedClock`](crate::GuardedClock).
+//! Owns all access to the system time in this package; other modules get the time as an argument.
+//! The wall clock never decides the order of records, epochs or leaders. A broker wraps its clocks
+//! in a [`GuardedClock`](crate::GuardedClock).
 
 use std::fmt::{self, Debug};
 use std::sync::Mutex;
@@ -66,14 +67,14 @@ pub trait Clock: Debug + Send + Sync + 'static {
     /// The wall-clock time, for people and producers.
     fn wall(&self) -> TimestampMs;
 
-    /// The time to store with an append or a commit, from which its age will count. A broker's clock corrects it while the
-    /// wall clock may be wrong.
+    /// The time to store with an append or a commit, from which its age will count. A broker's
+    /// clock corrects it while the wall clock may be wrong.
     fn stamp(&self) -> TimestampMs {
         self.wall()
     }
 
-    /// The only time against which anything may expire by age; `None` while the wall clock may be wrong. Ask just before
-    /// each decision.
+    /// The only time against which anything may expire by age; `None` while the wall clock may be
+    /// wrong. Ask just before each decision.
     fn expiry_time(&self) -> Option<TimestampMs> {
         Some(self.wall())
     }
@@ -92,7 +93,8 @@ impl SystemClock {
     }
 }
 
-/// Includes the time in which the machine was suspended, unlike `Instant`. Otherwise a resumed leader would trust its lease.
+/// Includes the time in which the machine was suspended, unlike `Instant`. Otherwise a resumed
+/// leader would trust its lease.
 fn since_boot() -> Duration {
     Duration::try_from(clock_gettime(BOOT_CLOCK)).unwrap_or_default()
 }

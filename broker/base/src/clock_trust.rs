@@ -1,7 +1,8 @@
 //! Decides whether this broker's wall clock may expire things by age. Pure.
 //!
-//! The wall clock is held against two witnesses: the clocks of the other brokers, and the *reference*, which is the last
-//! trusted time continued by the monotonic clock. The monotonic clock counts suspensions, so a suspension is no jump.
+//! The wall clock is held against two witnesses: the clocks of the other brokers, and the
+//! *reference*, which is the last trusted time continued by the monotonic clock. The monotonic
+//! clock counts suspensions, so a suspension is no jump.
 //!
 //! ```text
 //!     start       -> Unconfirmed
@@ -13,8 +14,8 @@
 //!     Jumped, Unconfirmed -> trusted: 24 hours pass, or an operator confirms the clock
 //! ```
 //!
-//! Invariant: no stamp is more than [`CLOCK_DIFFERENCE_MAX`] before the reference, so a clock that falls behind makes
-//! nothing look older than it is.
+//! Invariant: no stamp is more than [`CLOCK_DIFFERENCE_MAX`] before the reference, so a clock that
+//! falls behind makes nothing look older than it is.
 //!
 //! While the clock may be wrong, appends and commits get the time of the majority, or else the
 //! later of the clock and the reference. After a start without a right clock, the reference is too
@@ -58,7 +59,8 @@ impl ClockSample {
     }
 }
 
-/// The wall-clock time at the start of the monotonic clock. It stays the same until the wall clock jumps.
+/// The wall-clock time at the start of the monotonic clock. It stays the same until the wall clock
+/// jumps.
 fn offset_ms(wall: TimestampMs, now: Monotonic) -> i64 {
     wall.get().saturating_sub(now.as_ms())
 }
@@ -76,7 +78,8 @@ pub struct PeerTime {
 }
 
 impl PeerTime {
-    /// The least difference between the other broker's clock and a clock that shows `wall` at `now`.
+    /// The least difference between the other broker's clock and a clock that shows `wall` at
+    /// `now`.
     pub fn difference(&self, now: Monotonic, wall: TimestampMs) -> Duration {
         Duration::from_millis(self.lead_of(offset_ms(wall, now)).unsigned_abs())
     }
@@ -125,7 +128,8 @@ impl PeerTimes {
 pub enum ExpiryPause {
     /// Too few brokers have answered since the start.
     Unconfirmed,
-    /// Most brokers that answer have another time. `ahead_ms` is negative for a clock that is behind.
+    /// Most brokers that answer have another time. `ahead_ms` is negative for a clock that is
+    /// behind.
     Differs { ahead_ms: i64, brokers: usize },
     /// The clock has left the reference, and too few brokers have answered since.
     Jumped { ahead_ms: i64 },
@@ -224,7 +228,8 @@ pub(crate) struct ClockTrust {
     reference_ms: i64,
     witness: Witness,
     dissent: Option<Dissent>,
-    /// After a restart the reference lacks the downtime. A smaller lead of the wall clock counts as that downtime.
+    /// After a restart the reference lacks the downtime. A smaller lead of the wall clock counts as
+    /// that downtime.
     downtime_ms_max: Option<i64>,
     wait: Option<Wait>,
     observed: Monotonic,
@@ -242,8 +247,8 @@ impl ClockTrust {
         }
     }
 
-    /// Continues from the state of an earlier process. A stop of any length is no jump, but time never runs backwards,
-    /// and a clock that had jumped ahead must have come back most of the way.
+    /// Continues from the state of an earlier process. A stop of any length is no jump, but time
+    /// never runs backwards, and a clock that had jumped ahead must have come back most of the way.
     pub(crate) fn restore(&mut self, stored: &StoredClock, sample: ClockSample) {
         *self = Self::new(sample);
         self.reference_ms = offset_ms(stored.reference, sample.now);
@@ -323,8 +328,8 @@ impl ClockTrust {
         self.observe(sample);
     }
 
-    /// Adopts the time of the others if it has more witnesses than the wall clock. A reference that a majority has
-    /// confirmed is a witness, too.
+    /// Adopts the time of the others if it has more witnesses than the wall clock. A reference that
+    /// a majority has confirmed is a witness, too.
     fn contradicted(&mut self, peers: &PeerTimes, sample: ClockSample) -> Dissent {
         let own = sample.offset_ms();
         let support = |offset: i64| {
@@ -344,7 +349,8 @@ impl ClockTrust {
             Witness::None | Witness::Own => offsets().fold(self.reference_ms, i64::max),
         };
         if self.witness != Witness::Majority {
-            // The contradiction must outlast the other broker and this process. It then counts as a jump.
+            // The contradiction must outlast the other broker and this process. It then counts as a
+            // jump.
             self.trust(theirs, Witness::None);
         }
         Dissent {
@@ -354,7 +360,8 @@ impl ClockTrust {
         }
     }
 
-    /// Takes an operator's word for the wall clock, unless other brokers contradict it. Returns whether a pause has ended.
+    /// Takes an operator's word for the wall clock, unless other brokers contradict it. Returns
+    /// whether a pause has ended.
     pub(crate) fn resume(&mut self, sample: ClockSample) -> Result<bool, ExpiryPause> {
         match self.pause(sample) {
             None => Ok(false),

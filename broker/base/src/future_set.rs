@@ -1,12 +1,13 @@
-//! A set of futures that finish in any order, and that wakes its task only when one of them can continue.
+//! A set of futures that finish in any order, and that wakes its task only when one of them can
+//! continue.
 
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
-/// `FuturesUnordered` yields whenever it has polled all its futures, even if it has only one, and Tokio then wakes another
-/// worker thread. That would happen for each waiting request. So the set also holds a future that never finishes or
-/// wakes: a poll then never reaches all of them.
+/// `FuturesUnordered` yields whenever it has polled all its futures, even if it has only one, and
+/// Tokio then wakes another worker thread. That would happen for each waiting request. So the set
+/// also holds a future that never finishes or wakes: a poll then never reaches all of them.
 #[derive(Debug)]
 pub struct FutureSet<'a, T>(FuturesUnordered<BoxFuture<'a, T>>);
 

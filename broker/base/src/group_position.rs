@@ -17,10 +17,12 @@ pub struct GroupPosition {
     pub committed: Offset,
     pub log_start: Offset,
     pub high_watermark: Offset,
-    /// The offsets from [`Self::next_offset`] to the last record that a consumer can get; negative if unknown.
+    /// The offsets from [`Self::next_offset`] to the last record that a consumer can get; negative
+    /// if unknown.
     pub lag_records: i64,
     pub last_stable: Offset,
-    /// The last stable offset without the markers and aborted records just below it, which no consumer gets.
+    /// The last stable offset without the markers and aborted records just below it, which no
+    /// consumer gets.
     pub stable_records_end: Offset,
 }
 
@@ -30,18 +32,21 @@ impl GroupPosition {
         self.committed.max(self.log_start)
     }
 
-    /// The offsets that were deleted before the group committed them. Markers count too, because the log no longer tells
-    /// them from records. A group without an offset has missed nothing: it has not begun.
+    /// The offsets that were deleted before the group committed them. Markers count too, because
+    /// the log no longer tells them from records. A group without an offset has missed nothing: it
+    /// has not begun.
     pub fn deleted_records(&self) -> i64 {
         if self.committed == Offset::NONE { 0 } else { self.log_start.since(self.committed).max(0) }
     }
 
-    /// The same without a single offset. A group that has read a whole transaction stands at its marker.
+    /// The same without a single offset. A group that has read a whole transaction stands at its
+    /// marker.
     pub fn likely_deleted_records(&self) -> i64 {
         Some(self.deleted_records()).filter(|count| *count > 1).unwrap_or(0)
     }
 
-    /// Whether the log has never reached the committed offset, or has lost its end since the commit.
+    /// Whether the log has never reached the committed offset, or has lost its end since the
+    /// commit.
     pub fn is_beyond_end(&self) -> bool {
         self.high_watermark != Offset::NONE && self.committed > self.high_watermark
     }
@@ -52,8 +57,8 @@ impl GroupPosition {
             && (self.stable_records_end..=self.last_stable).contains(&self.next_offset())
     }
 
-    /// Whether the group is after the start of an open transaction. Its members either read uncommitted records, or
-    /// were reset to that offset and wait.
+    /// Whether the group is after the start of an open transaction. Its members either read
+    /// uncommitted records, or were reset to that offset and wait.
     pub fn is_in_transaction(&self) -> bool {
         self.lags_with_open_transaction() && self.next_offset() > self.last_stable
     }

@@ -14,7 +14,8 @@ use crate::clock_trust::{ClockSample, ClockTrust, ExpiryPause, PeerTimes, Stampi
 /// A thread that was stopped for longer between its readings of the two clocks reads them again.
 const SAMPLE_MAX: Duration = Duration::from_millis(100);
 
-/// A clock that withholds its [expiry time](Clock::expiry_time) while it may be wrong. It begins with a pause.
+/// A clock that withholds its [expiry time](Clock::expiry_time) while it may be wrong. It begins
+/// with a pause.
 #[derive(Debug)]
 pub struct GuardedClock {
     machine: Arc<dyn Clock>,
@@ -65,7 +66,8 @@ impl GuardedClock {
         self.step(|trust, sample| trust.compared(peers, sample));
     }
 
-    /// Takes an operator's word that the clock is right. Returns whether a pause has ended, or the pause that goes on.
+    /// Takes an operator's word that the clock is right. Returns whether a pause has ended, or the
+    /// pause that goes on.
     pub fn resume(&self) -> Result<bool, ExpiryPause> {
         self.step(ClockTrust::resume)
     }
@@ -95,7 +97,8 @@ impl Clock for GuardedClock {
         }
         let is_outvoted = self.is_outvoted.load(Ordering::Acquire);
         let reference_ms = self.reference_ms.load(Ordering::Acquire);
-        // A stop of the thread between the readings looks like a jump back, for which the reference counts.
+        // A stop of the thread between the readings looks like a jump back, for which the reference
+        // counts.
         let wall = self.machine.wall();
         let now = self.machine.now();
         Stamping { reference_ms, is_outvoted }.stamp(ClockSample { now, wall })

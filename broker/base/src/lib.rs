@@ -1,6 +1,7 @@
-//! The basics that all parts of a broker share: clocks, CPU time of processes, readiness, supervised tasks, parallel and
-//! blocking work, and sizes and times as text. Above these lie the settings ([`config`]), [`metrics`] and sockets
-//! ([`transport`]). [`GroupPosition`] and [`Problem`] are here because brokers and tools share them.
+//! The basics that all parts of a broker share: clocks, CPU time of processes, readiness,
+//! supervised tasks, parallel and blocking work, and sizes and times as text. Above these lie the
+//! settings ([`config`]), [`metrics`] and sockets ([`transport`]). [`GroupPosition`] and
+//! [`Problem`] are here because brokers and tools share them.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!

@@ -38,8 +38,9 @@ impl Default for LoadMeter {
 }
 
 impl LoadMeter {
-    /// The busy share of the machine's cores since the previous call, or this process's share of its own cores if that is
-    /// higher. Without `/proc` only the second share is known. The first call returns 0.
+    /// The busy share of the machine's cores since the previous call, or this process's share of
+    /// its own cores if that is higher. Without `/proc` only the second share is known. The first
+    /// call returns 0.
     pub fn busy_percent(&mut self, now: Monotonic) -> u8 {
         let (own, machine) = (own_cpu().unwrap_or_default(), machine_ticks().unwrap_or_default());
         let Some(last) = self.last.replace(Sample { time: now, own, machine }) else { return 0 };
@@ -58,7 +59,8 @@ fn machine_ticks() -> Option<Ticks> {
     parse(&BufReader::new(File::open("/proc/stat").ok()?).lines().next()?.ok()?)
 }
 
-/// The fields are: user, nice, system, idle, waiting for I/O, interrupts, soft interrupts, stolen by the host.
+/// The fields are: user, nice, system, idle, waiting for I/O, interrupts, soft interrupts, stolen
+/// by the host.
 fn parse(line: &str) -> Option<Ticks> {
     let fields = line.strip_prefix("cpu ")?.split_whitespace().take(8);
     let fields: Vec<u128> = fields.map(|field| field.parse().ok()).collect::<Option<_>>()?;

@@ -1,8 +1,9 @@
-//! Measures for how long the oldest running operation has been running. Beginning and ending an operation cost an atomic
-//! addition each, and do not read the clock.
+//! Measures for how long the oldest running operation has been running. Beginning and ending an
+//! operation cost an atomic addition each, and do not read the clock.
 //!
-//! Operations are counted in two groups, an older and a newer one. When the older group is empty, the next measurement begins
-//! a new group. So every operation in the older group began before the newer group did.
+//! Operations are counted in two groups, an older and a newer one. When the older group is empty,
+//! the next measurement begins a new group. So every operation in the older group began before the
+//! newer group did.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -37,8 +38,8 @@ impl Operations {
         Operation { group }
     }
 
-    /// The least time for which the oldest operation has been running; zero if all may have begun since the last call. Call
-    /// this regularly.
+    /// The least time for which the oldest operation has been running; zero if all may have begun
+    /// since the last call. Call this regularly.
     pub fn running_for(&self, now: Monotonic) -> Duration {
         let mut began = self.began.locked();
         let is_odd = self.is_odd.load(Ordering::Acquire);

@@ -4,9 +4,9 @@ use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{Builder, ScopedJoinHandle};
 
-/// Calls `work` for each item on at most `threads_max` threads, and waits for all. The results are in the order of the
-/// items. A panic in `work` is propagated. The calling thread works too, so the function succeeds even if the system
-/// provides no more threads.
+/// Calls `work` for each item on at most `threads_max` threads, and waits for all. The results are
+/// in the order of the items. A panic in `work` is propagated. The calling thread works too, so the
+/// function succeeds even if the system provides no more threads.
 pub fn parallel_for_each<T: Sync, R: Send>(
     items: &[T],
     threads_max: usize,
@@ -16,7 +16,8 @@ pub fn parallel_for_each<T: Sync, R: Send>(
     if threads <= 1 {
         return items.iter().map(work).collect();
     }
-    // Each thread takes the next item when it has finished one, so that a large log does not delay those after it.
+    // Each thread takes the next item when it has finished one, so that a large log does not delay
+    // those after it.
     let next = AtomicUsize::new(0);
     let take = || {
         let mut done = Vec::with_capacity(items.len().div_ceil(threads));

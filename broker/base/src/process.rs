@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// The unit of CPU times in `/proc`. The kernel's interface defines it independently of the actual tick.
+/// The unit of CPU times in `/proc`. The kernel's interface defines it independently of the actual
+/// tick.
 const TICK_MS: u64 = 10;
 
 /// The CPU time of this process, user and system.

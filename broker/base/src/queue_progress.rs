@@ -74,7 +74,8 @@ encode_struct! {
 pub struct SavedProgress {
     pub counts: QueueProgress,
     pub summary: Option<QueueSummary>,
-    /// Whether the state is the copy from another cluster, which a leader must not take over without a worker.
+    /// Whether the state is the copy from another cluster, which a leader must not take over
+    /// without a worker.
     pub is_copied: bool,
 }
 
@@ -164,7 +165,8 @@ impl SavedProgress {
         }
     }
 
-    /// Whether the partition's leader has work that needs no worker: locks to expire, letters to write, or records to count.
+    /// Whether the partition's leader has work that needs no worker: locks to expire, letters to
+    /// write, or records to count.
     pub fn needs_leader(
         &self,
         position: &GroupPosition,

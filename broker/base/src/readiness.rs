@@ -7,8 +7,8 @@ use thalweg_foundation::MutexExt;
 
 use crate::problems::ProblemKind;
 
-/// The state behind `/readyz`, and the parts' entries in the cluster's list of problems. Each part sets and removes its own
-/// reason. Cheap to clone; clones share their state.
+/// The state behind `/readyz`, and the parts' entries in the cluster's list of problems. Each part
+/// sets and removes its own reason. Cheap to clone; clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct Readiness {
     /// The map is consistent even after a panic, because every change is a single call.
@@ -39,13 +39,14 @@ impl Readiness {
         self.set(part.into(), Reason { is_ready: false, kind: Some(kind), text: reason.into() });
     }
 
-    /// Reports that `part` is ready but has a problem, with an entry of this kind in the list of problems. The name of the
-    /// part must not contain that of a user's topic.
+    /// Reports that `part` is ready but has a problem, with an entry of this kind in the list of
+    /// problems. The name of the part must not contain that of a user's topic.
     pub fn report(&self, part: impl Into<String>, kind: ProblemKind, problem: impl Into<String>) {
         self.set(part.into(), Reason { is_ready: true, kind: Some(kind), text: problem.into() });
     }
 
-    /// Like [`Self::report`], but only for `/readyz`: for a problem that the check of the cluster finds by itself.
+    /// Like [`Self::report`], but only for `/readyz`: for a problem that the check of the cluster
+    /// finds by itself.
     pub fn limited(&self, part: impl Into<String>, problem: impl Into<String>) {
         self.set(part.into(), Reason { is_ready: true, kind: None, text: problem.into() });
     }

@@ -42,7 +42,8 @@ pub(crate) const fn limit_unacknowledged(_: &SockRef<'_>, _: Duration) -> io::Re
     Ok(())
 }
 
-/// Whether this is Linux 6 or later. Some earlier kernels never wake a reader whose buffer is full below its low watermark.
+/// Whether this is Linux 6 or later. Some earlier kernels never wake a reader whose buffer is full
+/// below its low watermark.
 pub(crate) fn has_receive_low_watermark() -> bool {
     static LINUX_MAJOR: LazyLock<Option<u32>> = LazyLock::new(|| {
         let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").ok()?;

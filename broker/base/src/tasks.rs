@@ -1,7 +1,8 @@
 //! Named, supervised tasks and threads. A panic is logged, counted and reported.
 //!
-//! Owns the tasks of the server (accepting and serving connections, HTTP) and the threads that maintain logs. Does not
-//! restart tasks: a panic may leave their state half changed, so the owner of that state must decide.
+//! Owns the tasks of the server (accepting and serving connections, HTTP) and the threads that
+//! maintain logs. Does not restart tasks: a panic may leave their state half changed, so the owner
+//! of that state must decide.
 
 use std::fmt::Debug;
 use std::future::Future;
@@ -76,8 +77,8 @@ impl Tasks {
         }
     }
 
-    /// Runs `work` on a thread named `name`, which ends by itself. A panic is counted like that of a task, and joining
-    /// the thread succeeds.
+    /// Runs `work` on a thread named `name`, which ends by itself. A panic is counted like that of
+    /// a task, and joining the thread succeeds.
     pub fn spawn_thread(
         &self,
         name: &'static str,

@@ -6,7 +6,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// A number of bytes. Parses `1048576`, `1MiB`, `1 MB`; prints the largest binary unit that divides it.
+/// A number of bytes. Parses `1048576`, `1MiB`, `1 MB`; prints the largest binary unit that divides
+/// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ByteSize(u64);
 
@@ -148,7 +149,8 @@ fn read(text: &str, units: &[(&str, u64)], known: &'static str) -> Result<u64, U
     if unit.is_empty() {
         return Ok(number);
     }
-    // Prefer the exact case, so that `m` is never mistaken for `M`. Then ignore the case, for `64mib`.
+    // Prefer the exact case, so that `m` is never mistaken for `M`. Then ignore the case, for
+    // `64mib`.
     let factor = units
         .iter()
         .find(|(name, _)| *name == unit)

@@ -1,7 +1,7 @@
 //! Finds registered addresses that clients or other brokers cannot use.
 //!
-//! Pure. The problems are only reported: a cluster may work although some of its addresses are useless, and a proxy may give an
-//! address a meaning that no broker knows.
+//! Pure. The problems are only reported: a cluster may work although some of its addresses are
+//! useless, and a proxy may give an address a meaning that no broker knows.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -47,8 +47,8 @@ impl fmt::Display for Advertised {
     }
 }
 
-/// The problems that involve broker `me`, at most one of each kind. The addresses of fenced brokers may be outdated, and do not
-/// count.
+/// The problems that involve broker `me`, at most one of each kind. The addresses of fenced brokers
+/// may be outdated, and do not count.
 pub fn address_problems(image: &Image, me: BrokerId) -> Vec<AddressProblem> {
     let Some(own) = image.broker(me) else { return Vec::new() };
     let others = image.live_brokers().filter(|other| other.id != me && !other.stopping);
@@ -88,7 +88,8 @@ fn loopback(own: &Broker, other: &Broker) -> Option<AddressProblem> {
     })
 }
 
-/// Listeners have no names, so another order shows only if two brokers have the same ports or networks at exchanged positions.
+/// Listeners have no names, so another order shows only if two brokers have the same ports or
+/// networks at exchanged positions.
 fn different_listeners(own: &Broker, other: &Broker) -> Option<AddressProblem> {
     let (ours, theirs) = (&own.endpoints, &other.endpoints);
     let differ = ours.len() != theirs.len()
@@ -110,8 +111,8 @@ fn are_exchanged<'a, K: Ord>(
     !have_same_order && ours == theirs
 }
 
-/// The part of a host that the brokers of one network usually share: an IP address without its last number, or the domain of a
-/// name.
+/// The part of a host that the brokers of one network usually share: an IP address without its last
+/// number, or the domain of a name.
 fn network(host: &str) -> &str {
     if host.parse::<IpAddr>().is_ok() {
         host.rsplit_once(['.', ':']).map_or(host, |(network, _)| network)

@@ -1,7 +1,8 @@
 //! Decides on the controller whether a new start of a broker may register.
 //!
-//! Pure. The driver probes the start that [`Admission::to_examine`] names and asks for a [`refusal`](Admission::refusal).
-//! Then it asks for an [`objection`](Admission::objection) and registers the start, with no other registration in between.
+//! Pure. The driver probes the start that [`Admission::to_examine`] names and asks for a
+//! [`refusal`](Admission::refusal). Then it asks for an [`objection`](Admission::objection) and
+//! registers the start, with no other registration in between.
 
 use std::sync::Arc;
 
@@ -28,7 +29,8 @@ pub struct Admission<'a> {
 }
 
 impl<'a> Admission<'a> {
-    /// `None` if the request is no registration. `incarnation` is that of the controller's own start.
+    /// `None` if the request is no registration. `incarnation` is that of the controller's own
+    /// start.
     pub fn of(request: &'a ControllerRequest, image: &'a Image, incarnation: u64) -> Option<Self> {
         let (registration, confirmed) = match request {
             ControllerRequest::Register { registration } => (registration, None),
@@ -43,8 +45,9 @@ impl<'a> Admission<'a> {
         Some(Self { registration, confirmed, former, rival, is_own })
     }
 
-    /// The start that must be dead. The controller has checked its own former start before it took part in the election. If
-    /// two brokers share their addresses, a probe proves nothing, because it may reach either of them.
+    /// The start that must be dead. The controller has checked its own former start before it took
+    /// part in the election. If two brokers share their addresses, a probe proves nothing, because
+    /// it may reach either of them.
     pub fn to_examine(&self) -> Option<&'a Broker> {
         self.former.filter(|_| !self.is_own && self.rival.is_none())
     }
@@ -77,16 +80,18 @@ impl<'a> Admission<'a> {
         Some(ClusterReply::failed(code, message))
     }
 
-    /// The reply if another start has registered since the probe, or if the broker must confirm an older copy of a disk.
-    /// `image` is the newest image.
+    /// The reply if another start has registered since the probe, or if the broker must confirm an
+    /// older copy of a disk. `image` is the newest image.
     ///
-    /// A dead start's registration may arrive after its successor's. It lacks the successor's mark, so intact disks would
-    /// count as older copies. Only a process that still runs can repeat the successor's epoch. A successor whose
-    /// registration has timed out and is committed later is not seen here.
+    /// A dead start's registration may arrive after its successor's. It lacks the successor's mark,
+    /// so intact disks would count as older copies. Only a process that still runs can repeat the
+    /// successor's epoch. A successor whose registration has timed out and is committed later is
+    /// not seen here.
     pub fn objection(&self, image: &Image) -> Option<ClusterReply> {
         let former = former_start(image, self.registration)?;
         if Some(former.epoch) != self.former.map(|examined| examined.epoch) {
-            // It may be a start that has died since it sent its request. The caller's next attempt examines it.
+            // It may be a start that has died since it sent its request. The caller's next attempt
+            // examines it.
             let message = "another process has just registered with the same id; retrying in case it has ended";
             return Some(ClusterReply::failed(ErrorCode::TimedOut, message.to_owned()));
         }

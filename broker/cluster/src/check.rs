@@ -1,7 +1,7 @@
 //! Decides whether the cluster is healthy, and whether it can spare a broker.
 //!
-//! Pure: the inputs are an image and the answers of the brokers. A replica or voter counts only if it
-//! could take over now: its broker runs, answers and is not sick, and the replica is in sync.
+//! Pure: the inputs are an image and the answers of the brokers. A replica or voter counts only if
+//! it could take over now: its broker runs, answers and is not sick, and the replica is in sync.
 //!
 //! | after the stop | verdict |
 //! |---|---|
@@ -73,7 +73,8 @@ enum Shortage {
     /// Only the replica to stop may have the records that are damaged on the others.
     LastIntactCopy,
     UnderReplicated,
-    /// The partition has fewer replicas than the factor of its topic, or still copies the missing replicas.
+    /// The partition has fewer replicas than the factor of its topic, or still copies the missing
+    /// replicas.
     MissingReplicas,
     /// The partition has no other replica.
     SingleReplica,
@@ -228,7 +229,8 @@ impl Check<'_> {
             );
             result.add(Problem::new(ProblemKind::StoreAwaited, message));
         }
-        // Only a warning: producers and consumers go on, and no other broker is needed more because of it.
+        // Only a warning: producers and consumers go on, and no other broker is needed more because
+        // of it.
         for (broker, cause) in tiering.problems() {
             let tiered = self.image.topics().filter(|topic| topic.is_tiered());
             let names = tiered.map(|it| it.name.to_string()).filter(|name| (self.shows)(name));
@@ -261,7 +263,8 @@ impl Check<'_> {
         result.add(problem.with_remedy(remedy).with_topics(topics));
     }
 
-    /// A lost disk stays registered, but no longer matters once its replicas were copied to another disk.
+    /// A lost disk stays registered, but no longer matters once its replicas were copied to another
+    /// disk.
     fn has_offline_replica(&self, broker: &Broker) -> bool {
         let mut replicas = self.image.partitions().filter_map(|(_, it)| it.replica(broker.id));
         !broker.offline.is_empty() && replicas.any(|it| broker.offline.contains(&it.directory))
@@ -281,7 +284,8 @@ impl Check<'_> {
         let (image, voters) = (self.image, self.image.voting_brokers());
         let has_majority = match voters.as_slice() {
             [only] if Some(*only) == self.stop => return self.only_voter(*only, result),
-            // A single voter has no substitute, so its health is no reason to keep another broker running.
+            // A single voter has no substitute, so its health is no reason to keep another broker
+            // running.
             [only] => self.remains(*only),
             _ => image.voters().is_majority(|voter| self.voter_counts(voter.broker)),
         };

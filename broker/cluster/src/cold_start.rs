@@ -1,4 +1,5 @@
-//! Decides which brokers ended together with the controller, before the first of them registers again. Pure.
+//! Decides which brokers ended together with the controller, before the first of them registers
+//! again. Pure.
 
 use std::sync::Arc;
 
@@ -6,7 +7,8 @@ use crate::liveness::Verdict;
 use crate::metadata::image::{Broker, Image};
 use crate::request::ControllerRequest;
 
-/// A controller whose own start is not registered yet. Its image may show all brokers alive although they have crashed.
+/// A controller whose own start is not registered yet. Its image may show all brokers alive
+/// although they have crashed.
 #[derive(Debug)]
 pub struct ColdStart<'a> {
     /// The controller's former start, unless it is fenced.
@@ -23,7 +25,8 @@ impl<'a> ColdStart<'a> {
         Some(Self { own: (!own.fenced).then_some(own), to_examine })
     }
 
-    /// The request to fence the starts that have ended, if there are several. The verdicts are those on `to_examine`.
+    /// The request to fence the starts that have ended, if there are several. The verdicts are
+    /// those on `to_examine`.
     pub fn request(self, verdicts: Vec<Verdict>) -> Option<ControllerRequest> {
         let examined = self.to_examine.into_iter().zip(verdicts);
         let dead = examined.filter(|(_, verdict)| *verdict == Verdict::Dead);

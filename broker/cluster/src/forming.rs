@@ -1,18 +1,20 @@
-//! Decides how a broker without a cluster gets one: it joins the cluster that it finds at the addresses of its `join`
-//! list, or all brokers of the list form a new one.
+//! Decides how a broker without a cluster gets one: it joins the cluster that it finds at the
+//! addresses of its `join` list, or all brokers of the list form a new one.
 //!
-//! Pure. Each broker asks all addresses of its list again and again, and tells the others which brokers it has found, as
-//! a [`BlankBroker`]. They form a cluster when none of them has one and each has found all of them, itself included. The
-//! lowest incarnation forms it, the others join. So two brokers whose disks are not mounted never form a new cluster
-//! while the third one is away.
+//! Pure. Each broker asks all addresses of its list again and again, and tells the others which
+//! brokers it has found, as a [`BlankBroker`]. They form a cluster when none of them has one and
+//! each has found all of them, itself included. The lowest incarnation forms it, the others join.
+//! So two brokers whose disks are not mounted never form a new cluster while the third one is away.
 //!
-//! Two brokers never form separate clusters. If each has found the other's current incarnation, only the lower one may form
-//! a cluster. If A decided while it knew an earlier incarnation of B, the new B cannot form one: it waits until A has found
-//! it, and A stops asking once it has decided.
+//! Two brokers never form separate clusters. If each has found the other's current incarnation,
+//! only the lower one may form a cluster. If A decided while it knew an earlier incarnation of B,
+//! the new B cannot form one: it waits until A has found it, and A stops asking once it has
+//! decided.
 //!
-//! The list may be one name with the addresses of all brokers, which appear one after the other. A broker that sees more addresses
-//! than others asks these, too, so it waits for them or joins them. Nothing says when the addresses are complete, so such a list
-//! needs [`SHARED_NAME_BROKERS_MIN`] brokers.
+//! The list may be one name with the addresses of all brokers, which appear one after the other. A
+//! broker that sees more addresses than others asks these, too, so it waits for them or joins them.
+//! Nothing says when the addresses are complete, so such a list needs [`SHARED_NAME_BROKERS_MIN`]
+//! brokers.
 
 mod names;
 
@@ -29,11 +31,12 @@ use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::field::variants;
 use crate::metadata::image::Image;
 
-/// The time for which two brokers must find different sets of brokers before their lists count as different. Until then,
-/// one of the brokers may just have restarted.
+/// The time for which two brokers must find different sets of brokers before their lists count as
+/// different. Until then, one of the brokers may just have restarted.
 const DIFFERENCE_MAX: Duration = Duration::from_secs(3);
 
-/// The number of brokers that form a cluster under one name. Two could be blank brokers of a cluster whose third one is away.
+/// The number of brokers that form a cluster under one name. Two could be blank brokers of a
+/// cluster whose third one is away.
 const SHARED_NAME_BROKERS_MIN: usize = 3;
 
 variants! {
@@ -66,7 +69,8 @@ pub enum ListedBroker {
         /// The last entry of its metadata.
         last: MetadataIndex,
     },
-    /// A broker with which this one cannot talk, because of its secret or its release, and the reason.
+    /// A broker with which this one cannot talk, because of its secret or its release, and the
+    /// reason.
     Unaccepting(String),
     /// No broker, for this reason.
     Absent(String),
@@ -163,7 +167,8 @@ pub struct Forming {
     is_listed: bool,
     /// Whether the list is one name, whose addresses may still change.
     has_shared_name: bool,
-    /// The cluster in the configuration. The broker then forms none: its disk may only be unmounted.
+    /// The cluster in the configuration. The broker then forms none: its disk may only be
+    /// unmounted.
     configured: Option<ClusterId>,
     /// The sets of brokers found by another broker and by this one, if they differ, and since when.
     difference: Option<(BTreeSet<u64>, BTreeSet<u64>, Monotonic)>,
@@ -190,7 +195,8 @@ impl Forming {
         Self { configured: Some(cluster), plan: BlankBroker::OnlyJoins, ..self }
     }
 
-    /// The description of this broker for others. After each step it must be published before the step is carried out.
+    /// The description of this broker for others. After each step it must be published before the
+    /// step is carried out.
     pub const fn plan(&self) -> &BlankBroker {
         &self.plan
     }
@@ -364,11 +370,12 @@ fn with_reasons(absent: &[(String, String)]) -> String {
     absent.iter().map(with_reason).collect::<Vec<_>>().join(", ")
 }
 
-/// Decides whether a broker that is alone in its cluster continues although `join` names other brokers.
+/// Decides whether a broker that is alone in its cluster continues although `join` names other
+/// brokers.
 ///
-/// If the list names this broker, too, the others will join its cluster, as after a crash between forming the cluster and
-/// their joining. Otherwise, or if one of them belongs to another cluster, the start is refused: the broker would stay alone
-/// unnoticed.
+/// If the list names this broker, too, the others will join its cluster, as after a crash between
+/// forming the cluster and their joining. Otherwise, or if one of them belongs to another cluster,
+/// the start is refused: the broker would stay alone unnoticed.
 pub fn continue_alone(
     image: &Image,
     list: &[(String, ListedBroker)],

@@ -32,8 +32,8 @@ use crate::request::{
 
 /// Access to the metadata for other modules. Cheap to clone.
 ///
-/// Each change ends by its timeout, and is answered once [`MetadataHandle::image`] includes it. Requests wait in one
-/// bounded queue; when it is full, they fail immediately.
+/// Each change ends by its timeout, and is answered once [`MetadataHandle::image`] includes it.
+/// Requests wait in one bounded queue; when it is full, they fail immediately.
 #[derive(Clone, Debug)]
 pub struct MetadataHandle {
     image: Arc<ArcSwap<Image>>,
@@ -73,7 +73,8 @@ impl MetadataHandle {
         }
     }
 
-    /// Converts the handle for a broker that only has a copy of the metadata: changes go to the controller.
+    /// Converts the handle for a broker that only has a copy of the metadata: changes go to the
+    /// controller.
     #[must_use]
     pub fn changed_through(self, controller: Arc<dyn ControllerLink>) -> Self {
         Self { controller: Some(controller), ..self }
@@ -104,8 +105,8 @@ impl MetadataHandle {
         RequestId { broker: self.broker, incarnation: self.incarnation, sequence }
     }
 
-    /// Passes a request to this broker's metadata thread, after the checks of the controller's service. A repeated request
-    /// gets the result of the first one.
+    /// Passes a request to this broker's metadata thread, after the checks of the controller's
+    /// service. A repeated request gets the result of the first one.
     pub(crate) async fn submit_as(
         &self,
         id: RequestId,
@@ -127,8 +128,8 @@ impl MetadataHandle {
         self.call("read the metadata log", timeout, work).await
     }
 
-    /// Stores a part that the controller has sent to this observer, and returns the new position. Without a part, only
-    /// returns the position.
+    /// Stores a part that the controller has sent to this observer, and returns the new position.
+    /// Without a part, only returns the position.
     pub async fn take_over(
         &self,
         part: Option<MetadataPart>,
@@ -157,8 +158,8 @@ impl MetadataHandle {
         Box::pin(self.submit(request, timeout))
     }
 
-    /// Registers this broker's start: returns its new epoch, and starts a new leader epoch for every partition that it
-    /// leads. Creates the cluster if there is none.
+    /// Registers this broker's start: returns its new epoch, and starts a new leader epoch for
+    /// every partition that it leads. Creates the cluster if there is none.
     pub async fn register_broker(
         &self,
         registration: Registration,
@@ -177,8 +178,8 @@ impl MetadataHandle {
         self.execute(CreateTopics { topics, validate_only }, timeout).await
     }
 
-    /// Changes users, ACLs and quotas. Each list of edits takes effect completely or not at all; its result is the ACLs
-    /// that it has removed.
+    /// Changes users, ACLs and quotas. Each list of edits takes effect completely or not at all;
+    /// its result is the ACLs that it has removed.
     pub async fn alter_access(
         &self,
         lists: Vec<Vec<AccessEdit>>,
@@ -195,7 +196,8 @@ impl MetadataHandle {
         self.execute(ReserveProducerIds { broker: self.broker }, timeout).await
     }
 
-    /// Reserves producer ids ahead of the first request for one, so that producers can start while the controller is away.
+    /// Reserves producer ids ahead of the first request for one, so that producers can start while
+    /// the controller is away.
     pub async fn reserve_producer_ids(&self, timeout: Duration) -> Result<(), MetadataError> {
         let reserved = self.producer_ids(timeout).await?;
         let mut block = self.ids.lock().await;
@@ -205,8 +207,8 @@ impl MetadataHandle {
         Ok(())
     }
 
-    /// Returns a producer id that was never assigned before. Most calls take it from a block in memory; every
-    /// thousandth reserves the next block.
+    /// Returns a producer id that was never assigned before. Most calls take it from a block in
+    /// memory; every thousandth reserves the next block.
     pub async fn producer_id(&self, timeout: Duration) -> Result<ProducerId, MetadataError> {
         let what = "get a producer id";
         let take = async {
@@ -224,8 +226,8 @@ impl MetadataHandle {
         }
     }
 
-    /// Whether this producer id was assigned. Ids reserved by other brokers or earlier starts count as assigned,
-    /// because this broker will never assign them.
+    /// Whether this producer id was assigned. Ids reserved by other brokers or earlier starts count
+    /// as assigned, because this broker will never assign them.
     pub async fn has_assigned(
         &self,
         id: ProducerId,

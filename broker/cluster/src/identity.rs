@@ -1,5 +1,5 @@
-//! Decides to which cluster a starting broker belongs and which broker owns the metadata, from its own metadata, its
-//! disks and its configuration.
+//! Decides to which cluster a starting broker belongs and which broker owns the metadata, from its
+//! own metadata, its disks and its configuration.
 
 use std::path::{Path, PathBuf};
 
@@ -94,7 +94,8 @@ impl IdentityError {
     }
 }
 
-/// The setting that confirms a new cluster. Both may have one id if `cluster_id` was set when the new one formed.
+/// The setting that confirms a new cluster. Both may have one id if `cluster_id` was set when the
+/// new one formed.
 fn keep_setting(own: ClusterId, former: ClusterId) -> String {
     if own == former {
         "an empty folder and another `cluster_id`".to_owned()
@@ -110,7 +111,8 @@ pub enum StartRole {
     Controller(ClusterId),
     /// It is a voter of this cluster, or is ready to become one.
     Voter(ClusterId),
-    /// It copies the metadata of another broker. The cluster is [`ClusterId::NONE`] if any is acceptable.
+    /// It copies the metadata of another broker. The cluster is [`ClusterId::NONE`] if any is
+    /// acceptable.
     Observer(ClusterId),
 }
 
@@ -145,9 +147,10 @@ pub struct Claim<'a> {
 impl Claim<'_> {
     /// Checks that this broker may continue with its own metadata.
     ///
-    /// A broker whose disk is not mounted forms a new cluster. Records that are written to it would be inaccessible once
-    /// the disk is mounted again. So a single broker must not continue, unless `cluster_id` confirms that the new cluster
-    /// is intended. A cluster with several brokers is certainly intended.
+    /// A broker whose disk is not mounted forms a new cluster. Records that are written to it would
+    /// be inaccessible once the disk is mounted again. So a single broker must not continue, unless
+    /// `cluster_id` confirms that the new cluster is intended. A cluster with several brokers is
+    /// certainly intended.
     pub fn check(self, image: &Image, configured: Option<ClusterId>) -> Result<(), IdentityError> {
         let Self { former, folder } = self;
         let own = image.cluster();
@@ -175,7 +178,8 @@ impl Claim<'_> {
 /// | missing | of a cluster | some | joins only that cluster |
 /// | missing | of a cluster | none | refused: the disk with the metadata is missing, and a new cluster would lose every topic |
 ///
-/// The last rows require that disks are assigned to a cluster only after the registration was answered.
+/// The last rows require that disks are assigned to a cluster only after the registration was
+/// answered.
 pub fn start_role(
     found: &Found<'_>,
     disks: impl IntoIterator<Item = Option<ClusterId>>,

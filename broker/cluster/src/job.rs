@@ -41,8 +41,8 @@ impl fmt::Debug for Work {
     }
 }
 
-/// Decides whether a request was started or abandoned. Exactly one of the two happens, so that the message "nothing was
-/// changed" is always true.
+/// Decides whether a request was started or abandoned. Exactly one of the two happens, so that the
+/// message "nothing was changed" is always true.
 #[derive(Debug, Default)]
 pub(crate) struct JobState(AtomicU8);
 

@@ -1,7 +1,8 @@
 //! Decides whether this broker's metadata is current enough for reads that must not be outdated.
 //!
-//! Pure. The response to a heartbeat contains the controller's last entry. No later entry existed when the heartbeat
-//! was sent. So once the broker has applied this entry, its reads are at most as old as the heartbeat.
+//! Pure. The response to a heartbeat contains the controller's last entry. No later entry existed
+//! when the heartbeat was sent. So once the broker has applied this entry, its reads are at most as
+//! old as the heartbeat.
 //!
 //! ```text
 //!     sent ------- response: last entry is 12 ------ entry 12 applied ------ sent + 1 s
@@ -19,7 +20,8 @@ use crate::peers::HeartbeatReply;
 /// The maximum age of a response.
 pub const LEASE_MAX: Duration = Duration::from_secs(1);
 
-/// The number of responses to keep. They reach back for many seconds, so that a slow disk has the time to store an entry.
+/// The number of responses to keep. They reach back for many seconds, so that a slow disk has the
+/// time to store an entry.
 const ANSWERS_MAX: usize = 64;
 
 /// The state of this broker according to the controller.
@@ -38,12 +40,14 @@ pub enum BrokerStatus {
 /// The controller's recent responses to heartbeats.
 #[derive(Debug, Default)]
 pub struct Lease {
-    /// For each response, when the heartbeat was sent, and the controller's last entry at that time; the newest last.
+    /// For each response, when the heartbeat was sent, and the controller's last entry at that
+    /// time; the newest last.
     answers: VecDeque<(Monotonic, MetadataIndex)>,
 }
 
 impl Lease {
-    /// Handles the response to the heartbeat that was sent at `sent`. A start that is not registered gets no lease.
+    /// Handles the response to the heartbeat that was sent at `sent`. A start that is not
+    /// registered gets no lease.
     pub fn replied(&mut self, sent: Monotonic, reply: HeartbeatReply) -> BrokerStatus {
         if !reply.registered {
             return BrokerStatus::Replaced;
@@ -52,8 +56,9 @@ impl Lease {
         if reply.fenced { BrokerStatus::Fenced } else { BrokerStatus::Live }
     }
 
-    /// Whether reads are current on a broker that has stored the metadata up to `stored`, and applied it to its replicas up
-    /// to `applied`. Replicas to which an image was not applied yet may still act as leaders.
+    /// Whether reads are current on a broker that has stored the metadata up to `stored`, and
+    /// applied it to its replicas up to `applied`. Replicas to which an image was not applied yet
+    /// may still act as leaders.
     pub fn is_current(
         &self,
         stored: MetadataIndex,
@@ -70,18 +75,20 @@ impl Lease {
         self.answers.push_back((sent, last));
     }
 
-    /// The time until which reads are current on a broker that has applied everything up to `applied`; `None` if they
-    /// are not.
+    /// The time until which reads are current on a broker that has applied everything up to
+    /// `applied`; `None` if they are not.
     fn until(&self, applied: MetadataIndex) -> Option<Monotonic> {
         self.confirmed(applied).map(|sent| sent.plus(LEASE_MAX))
     }
 
-    /// The latest time at which no entry after `applied` existed; `None` if no recent response shows such a time.
+    /// The latest time at which no entry after `applied` existed; `None` if no recent response
+    /// shows such a time.
     pub fn confirmed(&self, applied: MetadataIndex) -> Option<Monotonic> {
         self.answers.iter().filter(|(_, last)| *last <= applied).map(|(sent, _)| *sent).max()
     }
 
-    /// When the last heartbeat that was answered had been sent, and the controller's last entry at that time.
+    /// When the last heartbeat that was answered had been sent, and the controller's last entry at
+    /// that time.
     pub fn newest(&self) -> Option<(Monotonic, MetadataIndex)> {
         self.answers.iter().max().copied()
     }

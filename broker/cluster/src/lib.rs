@@ -1,22 +1,24 @@
-//! The cluster's metadata: brokers, topics, partitions and their leaders, users, ACLs and quotas, and the controller that
-//! changes them.
+//! The cluster's metadata: brokers, topics, partitions and their leaders, users, ACLs and quotas,
+//! and the controller that changes them.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! Owns the metadata log ([`MetadataLog`], stored in files by [`FileMetadataLog`]), the [`Image`] that results from its
-//! records, and the controller, which turns each [`ControllerRequest`] into records or refuses it. Other modules read
-//! images and send requests through the [`MetadataHandle`].
+//! Owns the metadata log ([`MetadataLog`], stored in files by [`FileMetadataLog`]), the [`Image`]
+//! that results from its records, and the controller, which turns each [`ControllerRequest`] into
+//! records or refuses it. Other modules read images and send requests through the
+//! [`MetadataHandle`].
 //!
-//! Never touches a partition's log. Disk access happens on one dedicated thread, which plans, proposes and publishes,
-//! so no async worker blocks.
+//! Never touches a partition's log. Disk access happens on one dedicated thread, which plans,
+//! proposes and publishes, so no async worker blocks.
 //!
-//! Invariants: an image is exactly the result of the records up to its index; a request is answered only once the local
-//! image includes its change; an answered change survives any crash; leader, partition and broker epochs never
-//! decrease; no producer id is assigned twice.
+//! Invariants: an image is exactly the result of the records up to its index; a request is answered
+//! only once the local image includes its change; an answered change survives any crash; leader,
+//! partition and broker epochs never decrease; no producer id is assigned twice.
 //!
-//! One broker is the controller. Until a third one has joined, it keeps the metadata alone; then a quorum of voters does,
-//! and elects it (`raft`). The other brokers copy its log (`observer`). All send it heartbeats, from which `liveness`
-//! decides which brokers are dead. `balancer` decides which replicas move. `membership` runs this.
+//! One broker is the controller. Until a third one has joined, it keeps the metadata alone; then a
+//! quorum of voters does, and elects it (`raft`). The other brokers copy its log (`observer`). All
+//! send it heartbeats, from which `liveness` decides which brokers are dead. `balancer` decides
+//! which replicas move. `membership` runs this.
 
 mod access;
 mod address_problems;

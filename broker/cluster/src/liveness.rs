@@ -1,4 +1,5 @@
-//! Decides on the controller which brokers are alive, and which are sick. A verdict applies to one start of a broker.
+//! Decides on the controller which brokers are alive, and which are sick. A verdict applies to one
+//! start of a broker.
 //!
 //! Pure: the inputs are heartbeats, results of probes, usage reports, measured packet loss and the
 //! time; the outputs are requests to fence brokers or to put them in quarantine, the brokers that
@@ -15,8 +16,8 @@
 //! | the controller loses packets; see `loss` | longer sessions, and its probes do not count |
 //! | a majority of the voters answers probes, but sends no heartbeats | the controller resigns: they cannot reach it |
 //!
-//! Invariants: a verdict never affects a later start; only time in which the controller processed heartbeats counts
-//! towards a session.
+//! Invariants: a verdict never affects a later start; only time in which the controller processed
+//! heartbeats counts towards a session.
 
 mod loss;
 mod quarantine;
@@ -42,7 +43,8 @@ use crate::usage::Usage;
 /// The interval in which brokers send heartbeats and the controller checks sessions.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The maximum time that counts between two checks: while the controller is paused, heartbeats queue in its sockets.
+/// The maximum time that counts between two checks: while the controller is paused, heartbeats
+/// queue in its sockets.
 const COUNTED_MAX: Duration = Duration::from_millis(500);
 
 /// The time after which a request is repeated if no image shows its effect.
@@ -63,7 +65,8 @@ const FORMER_CONTROLLER_GRACE: Duration = Duration::from_millis(500);
 /// The time without heartbeats of a majority after which the controller resigns.
 const UNHEARD_MAX: Duration = Duration::from_secs(2);
 
-/// The time in which a new controller does not resign. On a slow network the voters need seconds to connect.
+/// The time in which a new controller does not resign. On a slow network the voters need seconds to
+/// connect.
 const NEW_CONTROLLER_GRACE: Duration = Duration::from_secs(5);
 
 /// The times after which brokers are fenced and released.
@@ -140,7 +143,8 @@ impl Liveness {
         }
     }
 
-    /// Counts the silence that led to this controller's election towards the session of the `former` controller.
+    /// Counts the silence that led to this controller's election towards the session of the
+    /// `former` controller.
     pub fn succeed(&mut self, image: &Image, former: BrokerId, silence: Duration) {
         self.follow(image);
         let silence = silence.min(self.session_max.saturating_sub(FORMER_CONTROLLER_GRACE));
@@ -223,14 +227,16 @@ impl Liveness {
             // This start was replaced or removed, so nothing depends on it.
             None => Verdict::Dead,
             Some(session) => {
-                // No witnesses are needed: the majority may depend on the next start, which waits for this verdict.
+                // No witnesses are needed: the majority may depend on the next start, which waits
+                // for this verdict.
                 session.is_dead |= !is_silent || session.silence >= session_max;
                 if session.is_dead { Verdict::Dead } else { Verdict::Unknown }
             }
         }
     }
 
-    /// Returns the requests that are due: fences dead brokers, and records changed states of directories and quarantines.
+    /// Returns the requests that are due: fences dead brokers, and records changed states of
+    /// directories and quarantines.
     pub fn tick(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
         self.count(image, now.since(self.last_tick).min(COUNTED_MAX));
         self.last_tick = now;
@@ -287,7 +293,8 @@ impl Liveness {
 
     /// Adds `elapsed` to all times.
     fn count(&mut self, image: &Image, elapsed: Duration) {
-        // Without a majority the fault is more likely the controller's own than that of the silent brokers.
+        // Without a majority the fault is more likely the controller's own than that of the silent
+        // brokers.
         let is_witnessed = self.is_majority(image, Session::is_heard);
         self.counted += elapsed;
         self.unheard = if is_witnessed { Duration::ZERO } else { self.unheard + elapsed };

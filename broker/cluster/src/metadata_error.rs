@@ -42,7 +42,8 @@ pub enum MetadataError {
 }
 
 impl MetadataError {
-    /// Whether this broker's copy of the metadata and the controller's log have different histories.
+    /// Whether this broker's copy of the metadata and the controller's log have different
+    /// histories.
     pub fn is_diverged(&self) -> bool {
         matches!(self, Self::Log(error) if matches!(**error, MetadataLogError::Diverged { .. }))
     }

@@ -12,13 +12,15 @@ const PARTITIONS_MAX: usize = 1000;
 const DETAIL_CHARS_MAX: usize = 1000;
 
 fields! {
-    /// The report carries all texts, because the checking broker may be of a release that lacks the kind.
+    /// The report carries all texts, because the checking broker may be of a release that lacks the
+    /// kind.
     pub struct OwnProblem {
         pub code: String,
         pub is_warning: bool,
         /// Names no topic, because every user who may describe the cluster gets it.
         pub summary: String,
-        /// The cause; may be empty. It is left out for a user who may not see a topic that it names.
+        /// The cause; may be empty. It is left out for a user who may not see a topic that it
+        /// names.
         pub detail: String,
         pub remedy: String,
         /// The first of the affected partitions.

@@ -1,7 +1,8 @@
-//! Calls from brokers to the controller or to each other and their replies, and the traits through which brokers call each other.
+//! Calls from brokers to the controller or to each other and their replies, and the traits through
+//! which brokers call each other.
 //!
-//! Brokers exchange the calls as opaque bodies; `encoding` defines their format. `server/` implements the traits with
-//! sockets, the simulator without.
+//! Brokers exchange the calls as opaque bodies; `encoding` defines their format. `server/`
+//! implements the traits with sockets, the simulator without.
 
 mod encoding;
 
@@ -65,15 +66,18 @@ pub enum ClusterCall {
         /// A request in the encoding of the voters.
         message: Bytes,
     },
-    /// Asks any broker to get ready to vote, without a vote yet. Repeated calls have no further effect.
+    /// Asks any broker to get ready to vote, without a vote yet. Repeated calls have no further
+    /// effect.
     PrepareVoter,
-    /// Asks a voter whether it would vote for the caller, whose log ends with `last`. Changes nothing.
+    /// Asks a voter whether it would vote for the caller, whose log ends with `last`. Changes
+    /// nothing.
     SupportElection { to: VoterId, last: LastEntry },
     /// Tells a voter that the controller is about to stop, and no longer leads.
     Resigned,
     /// Asks any broker whether a log directory of `broker` is an older copy of the registered one.
     CheckDirectory { broker: BrokerId, directory: RegisteredDirectory },
-    /// Tells any broker the addresses of the caller, which the metadata may not have yet. Since metadata version 4.
+    /// Tells any broker the addresses of the caller, which the metadata may not have yet. Since
+    /// metadata version 4.
     Announce { broker: BrokerId, endpoints: Vec<Endpoint> },
     /// Tells the controller how a broker is doing. Sent from metadata version 4 on.
     ReportUsage(Usage),
@@ -83,7 +87,8 @@ pub enum ClusterCall {
     MeasureLoss,
     /// Asks any broker for its wall clock. Sent only to brokers that support metadata version 6.
     ReadClock,
-    /// Asks any broker for the problems that only it knows of. Sent to brokers that support metadata version 6.
+    /// Asks any broker for the problems that only it knows of. Sent to brokers that support
+    /// metadata version 6.
     DescribeProblems,
 }
 
@@ -138,7 +143,8 @@ fields! {
 pub enum ClusterReply {
     /// The result of a change.
     Submitted {
-        /// The encoded [`ControllerResponse`](crate::ControllerResponse), or the reason why there is none.
+        /// The encoded [`ControllerResponse`](crate::ControllerResponse), or the reason why there
+        /// is none.
         result: Result<Bytes, Failure>,
         /// The metadata entry with the change.
         index: MetadataIndex,
@@ -175,7 +181,8 @@ pub enum ClusterReply {
     Noted,
     /// Whether the directory is an older copy.
     OlderCopy(bool),
-    /// The registration has an older copy of a disk. The caller must repeat it with this epoch of the registered start.
+    /// The registration has an older copy of a disk. The caller must repeat it with this epoch of
+    /// the registered start.
     ConfirmOlderCopy(BrokerEpoch),
     /// The registered and announced addresses of all brokers, including the one that replies.
     Addresses(Vec<(BrokerId, Vec<Endpoint>)>),
@@ -194,7 +201,8 @@ pub enum ClusterReply {
 }
 
 impl ClusterReply {
-    /// The entry that an observer must have stored to count as caught up, if this reply carries metadata.
+    /// The entry that an observer must have stored to count as caught up, if this reply carries
+    /// metadata.
     pub const fn last_entry(&self) -> Option<MetadataIndex> {
         if let Self::Metadata { last, .. } = self { Some(*last) } else { None }
     }
@@ -219,7 +227,8 @@ fields! {
 /// Sends calls to the controller. The implementation knows the addresses of brokers, and follows
 /// [`ClusterReply::NotController`] to the controller.
 pub trait ControllerLink: Debug + Send + Sync + 'static {
-    /// Executes a request without encoding it, if this broker is the controller. `None`: send the request as a call.
+    /// Executes a request without encoding it, if this broker is the controller. `None`: send the
+    /// request as a call.
     fn execute_here<'a>(
         &'a self,
         _id: RequestId,

@@ -1,4 +1,5 @@
-//! Decides how a starting broker registers with the controller: which request it sends, and when it gives up. Pure.
+//! Decides how a starting broker registers with the controller: which request it sends, and when it
+//! gives up. Pure.
 
 use std::time::Duration;
 
@@ -30,7 +31,8 @@ pub enum RegisteringStep {
 pub struct Registering {
     registration: Registration,
     version: u16,
-    /// The epoch of the start that this one replaces, once the controller has found an older copy of a disk.
+    /// The epoch of the start that this one replaces, once the controller has found an older copy
+    /// of a disk.
     former: Option<BrokerEpoch>,
 }
 

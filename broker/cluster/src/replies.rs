@@ -12,7 +12,8 @@ use crate::request::ControllerResponse;
 
 /// The replies of a broker that its callers take for the controller.
 ///
-/// A reply is *confirmed* if the voters have shown, after the call arrived, that no later controller exists.
+/// A reply is *confirmed* if the voters have shown, after the call arrived, that no later
+/// controller exists.
 #[derive(Debug)]
 pub struct Replies {
     pub broker: BrokerId,
@@ -42,7 +43,8 @@ impl Replies {
         ClusterReply::Heartbeat(HeartbeatReply { registered, fenced, last: self.image.index() })
     }
 
-    /// The reply to a request. If this broker has lost the lead, the caller sends the same request to the next controller.
+    /// The reply to a request. If this broker has lost the lead, the caller sends the same request
+    /// to the next controller.
     pub fn submitted(&self, result: Result<ControllerResponse, MetadataError>) -> ClusterReply {
         let result = match result {
             Ok(response) => Ok(response.encode(self.image.metadata_version())),
@@ -60,8 +62,8 @@ impl Replies {
         matches!(position, MetadataPosition::After { last } if last.index == image.index())
     }
 
-    /// The reply to an observer, or `None` if it needs a confirmation: an unknown entry stops the observer, which may have
-    /// got the entry from the next controller.
+    /// The reply to an observer, or `None` if it needs a confirmation: an unknown entry stops the
+    /// observer, which may have got the entry from the next controller.
     pub fn metadata(&self, part: MetadataPart, is_confirmed: bool) -> Option<ClusterReply> {
         let is_unknown = matches!(part, MetadataPart::Unknown { .. });
         let last = self.image.index();

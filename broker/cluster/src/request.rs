@@ -1,7 +1,8 @@
-//! All requests that change the metadata, as values that can be forwarded, logged and planned again.
+//! All requests that change the metadata, as values that can be forwarded, logged and planned
+//! again.
 //!
-//! Brokers exchange requests as bytes that start with the metadata version in which they are encoded, so that other
-//! releases can read them.
+//! Brokers exchange requests as bytes that start with the metadata version in which they are
+//! encoded, so that other releases can read them.
 
 use bytes::Bytes;
 use thalweg_base::config::Defaults;
@@ -38,8 +39,9 @@ pub trait Request: Into<ControllerRequest> {
     fn take(response: ControllerResponse) -> Result<Self::Response, ControllerResponse>;
 }
 
-/// Declares each request as a variant, which is sent and planned, and as a struct of the same name that implements
-/// [`Request`]. The arrow names the variant of [`ControllerResponse`] whose fields the caller gets.
+/// Declares each request as a variant, which is sent and planned, and as a struct of the same name
+/// that implements [`Request`]. The arrow names the variant of [`ControllerResponse`] whose fields
+/// the caller gets.
 macro_rules! requests {
     ($(#[$meta:meta])* pub enum ControllerRequest {$(
         $(#[$request_meta:meta])*
@@ -83,8 +85,8 @@ macro_rules! requests {
 }
 
 requests! {
-    /// A change of the metadata. Requests from brokers contain the epoch of their registration, so that requests from
-    /// an earlier start are refused.
+    /// A change of the metadata. Requests from brokers contain the epoch of their registration, so
+    /// that requests from an earlier start are refused.
     pub enum ControllerRequest {
         /// Registers a broker's start, and creates the cluster if there is none.
         Register {
@@ -96,8 +98,9 @@ requests! {
             /// The epoch of its registration.
             broker_epoch: BrokerEpoch,
             fenced: bool,
-            /// Replicas whose logs the controller must know: unclean and recovering ones, those that lack records, and
-            /// those whose last epoch is not below the leader epoch in the image.
+            /// Replicas whose logs the controller must know: unclean and recovering ones, those
+            /// that lack records, and those whose last epoch is not below the leader epoch in the
+            /// image.
             replicas: Vec<ReplicaReport>,
         } = 2 -> Done {},
         /// Prepares a broker's shutdown: moves its leaderships to other brokers.
@@ -112,7 +115,8 @@ requests! {
             /// Only validates the request; the returned ids are [`TopicId::NONE`].
             validate_only: bool,
         } = 4 -> TopicsCreated { topics: Each<CreatedTopic> },
-        /// Adds partitions, changes settings and replication factors. Each topic succeeds or fails separately.
+        /// Adds partitions, changes settings and replication factors. Each topic succeeds or fails
+        /// separately.
         AlterTopics {
             changes: Vec<TopicChange>,
             /// Only validates the request.
@@ -139,8 +143,8 @@ requests! {
             /// Directories that are full or whose syncs take too long.
             troubled: Vec<DirectoryId>,
         } = 8 -> Done {},
-        /// Reports the directories in which a broker has created and synced the folders of its replicas. Nothing may be
-        /// appended to a replica before the response has arrived.
+        /// Reports the directories in which a broker has created and synced the folders of its
+        /// replicas. Nothing may be appended to a replica before the response has arrived.
         AssignDirectories {
             broker: BrokerId,
             /// The epoch of its registration.
@@ -165,13 +169,15 @@ requests! {
             partitions: Vec<TopicPartition>,
             /// The broker to elect; [`BrokerId::NONE`] elects the best replica.
             leader: BrokerId,
-            /// Whether a partition without a leader gets one that may lack committed records, which are then lost.
+            /// Whether a partition without a leader gets one that may lack committed records, which
+            /// are then lost.
             unclean: bool,
         } = 12 -> Elected { leaders: Each<BrokerId> },
         /// Orders a broker to create the folders of lost replicas again and to copy them.
         Rebuild {
             broker: BrokerId,
-            /// The partitions. An empty list means all in directories that the broker no longer has.
+            /// The partitions. An empty list means all in directories that the broker no longer
+            /// has.
             partitions: Vec<TopicPartition>,
         } = 13 -> Rebuilding { partitions: Each<TopicPartition> },
         /// Makes the broker that the voters have elected the controller.
@@ -188,16 +194,19 @@ requests! {
         /// Removes a broker that never comes back.
         RemoveBroker {
             broker: BrokerId,
-            /// Whether to do so although records are lost of which no other broker has a complete copy.
+            /// Whether to do so although records are lost of which no other broker has a complete
+            /// copy.
             accept_loss: bool,
         } = 16 -> BrokerRemoved { removal: BrokerRemoval },
-        /// Like `Rebuild`, but the only replica of an internal partition begins empty, and its records are lost.
+        /// Like `Rebuild`, but the only replica of an internal partition begins empty, and its
+        /// records are lost.
         ReplaceLost {
             broker: BrokerId,
             /// The partitions, each with a leader epoch in which its replica was lost.
             partitions: Vec<(TopicPartition, LeaderEpoch)>,
         } = 17 -> Rebuilding { partitions: Each<TopicPartition> },
-        /// Like `Register`, after the controller has asked the broker to confirm that a disk is an older copy.
+        /// Like `Register`, after the controller has asked the broker to confirm that a disk is an
+        /// older copy.
         RegisterOlderCopy {
             registration: Registration,
             /// The epoch of the start that it replaces, from the controller's reply.
@@ -215,8 +224,8 @@ requests! {
             /// `None` at the end of the quarantine.
             sickness: Option<Sickness>,
         } = 24 -> Done {},
-        /// Fences brokers that have crashed together with the controller. Only the controller itself submits it, so it is
-        /// never sent and works in every metadata version.
+        /// Fences brokers that have crashed together with the controller. Only the controller
+        /// itself submits it, so it is never sent and works in every metadata version.
         FenceTogether {
             /// The brokers, each with the epoch of its registration.
             starts: Vec<(BrokerId, BrokerEpoch)>,
@@ -228,7 +237,8 @@ requests! {
             /// Only validates the request.
             validate_only: bool,
         } = 27 -> AccessAltered { removed: Each<Vec<Acl>> },
-        /// Starts and cancels moves, and unpins partitions. Each order succeeds or fails separately.
+        /// Starts and cancels moves, and unpins partitions. Each order succeeds or fails
+        /// separately.
         MoveReplicas {
             orders: Vec<MoveOrder>,
             /// Only validates the request.
@@ -292,7 +302,8 @@ requests! {
             /// Only validates the request.
             validate_only: bool,
         } = 37 -> Done {},
-        /// Creates the heads of tiered partitions, or raises their log starts. Each succeeds or fails separately.
+        /// Creates the heads of tiered partitions, or raises their log starts. Each succeeds or
+        /// fails separately.
         RaiseStarts {
             raises: Vec<StartRaise>,
         } = 38 -> Each { results: Each<()> },
@@ -416,8 +427,8 @@ variants! {
 }
 
 impl ControllerRequest {
-    /// Refuses a request that the cluster's metadata version lacks. The sender checks this, too, because a controller of an
-    /// earlier release could not decode the request.
+    /// Refuses a request that the cluster's metadata version lacks. The sender checks this, too,
+    /// because a controller of an earlier release could not decode the request.
     pub(crate) fn check_version(&self, image: &Image) -> Result<(), Refusal> {
         let is_default = |edit: &SettingEdit| Defaults::is_name(&edit.name);
         let needed = match self {
@@ -451,7 +462,8 @@ impl ControllerRequest {
         if found < needed { Err(Refusal::NotUpgraded { found, needed }) } else { Ok(()) }
     }
 
-    /// Plans the request: returns the records that change `image`, and the response for when they are committed.
+    /// Plans the request: returns the records that change `image`, and the response for when they
+    /// are committed.
     #[expect(clippy::too_many_lines, reason = "a flat table with one arm for each request")]
     pub fn plan(
         &self,
@@ -675,7 +687,8 @@ fn remove_broker(
     Ok((records, ControllerResponse::BrokerRemoved { removal }))
 }
 
-/// Messages are sent as opaque bytes: the metadata version in which they are encoded, then the value.
+/// Messages are sent as opaque bytes: the metadata version in which they are encoded, then the
+/// value.
 macro_rules! messages {
     ($($name:ident),*) => {$(
         impl $name {

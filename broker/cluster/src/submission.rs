@@ -1,4 +1,5 @@
-//! Decides when a request to the controller is sent again, and whether it may have taken effect without a response. Pure.
+//! Decides when a request to the controller is sent again, and whether it may have taken effect
+//! without a response. Pure.
 
 use std::time::Duration;
 
@@ -14,13 +15,16 @@ use crate::metadata_error::MetadataError;
 use crate::peers::{ClusterCall, ClusterReply, Failure};
 use crate::request::{ControllerRequest, ControllerResponse};
 
-/// The timeout of one call. Afterwards the same request is sent again, to the broker that is then the controller.
+/// The timeout of one call. Afterwards the same request is sent again, to the broker that is then
+/// the controller.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The result of a request, and the entry that the local image must include before the result is used.
+/// The result of a request, and the entry that the local image must include before the result is
+/// used.
 pub type Submitted = (Result<ControllerResponse, MetadataError>, MetadataIndex);
 
-/// One request on its way to the controller. It keeps its id when it is repeated, so that it takes effect only once.
+/// One request on its way to the controller. It keeps its id when it is repeated, so that it takes
+/// effect only once.
 #[derive(Debug)]
 pub struct Submission {
     pub id: RequestId,
@@ -48,14 +52,15 @@ impl Submission {
         Self { id, what: request.name(), body, asked: None, may_have_happened }
     }
 
-    /// The next call, and its timeout. A call that was abandoned without an answer may still arrive.
+    /// The next call, and its timeout. A call that was abandoned without an answer may still
+    /// arrive.
     pub fn call(&mut self, image: &Image) -> (ClusterCall, Duration) {
         self.may_have_happened |= self.asked.replace(image.controller()).is_some();
         (ClusterCall::Submit { id: self.id, request: self.body.clone() }, CALL_TIMEOUT)
     }
 
-    /// Whether to abandon the call and to send another at once. The former controller may be suspended, and the next one
-    /// knows whether the request has taken effect.
+    /// Whether to abandon the call and to send another at once. The former controller may be
+    /// suspended, and the next one knows whether the request has taken effect.
     pub fn is_misdirected(&self, image: &Image) -> bool {
         self.asked.is_some_and(|asked| asked != image.controller())
     }

@@ -1,5 +1,5 @@
-//! Random requests to the controller. After any sequence of them, the image satisfies its invariants, its records can
-//! be decoded, and its snapshot leads to the same image.
+//! Random requests to the controller. After any sequence of them, the image satisfies its
+//! invariants, its records can be decoded, and its snapshot leads to the same image.
 
 mod committed;
 mod copies;
@@ -164,8 +164,9 @@ fn check_step(old: &Image, new: &Image) {
             let leader = after.leader;
             let may_lead = before.isr.contains(&leader) || before.eligible.contains(&leader);
             let is_unclean = after.unclean_epoch == after.leader_epoch;
-            // Only these replicas are sure to have every committed record. The exception is an ISR change that moves
-            // leadership immediately. The former leader stays in the ISR then, unless it runs but is troubled.
+            // Only these replicas are sure to have every committed record. The exception is an ISR
+            // change that moves leadership immediately. The former leader stays in the ISR then,
+            // unless it runs but is troubled.
             let is_shed = after.replica(before.leader).is_some_and(|former| {
                 new.broker(former.broker)
                     .is_some_and(|it| !it.fenced && !it.offline.contains(&former.directory))

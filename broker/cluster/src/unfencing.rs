@@ -20,15 +20,17 @@ impl Unfencing {
     /// The pause after a request that failed.
     pub const PAUSE: Duration = Duration::from_millis(250);
 
-    /// The request that is due for this start. `known` comes from an image that was applied to the logs, because a log that is
-    /// still led may grow. `reports` gets whether it is asked for the first report.
+    /// The request that is due for this start. `known` comes from an image that was applied to the
+    /// logs, because a log that is still led may grow. `reports` gets whether it is asked for the
+    /// first report.
     pub fn due(
         &mut self,
         known: &Broker,
         reports: impl FnOnce(bool) -> Vec<ReplicaReport>,
     ) -> Option<ControllerRequest> {
         let (is_first, is_fenced) = (!self.has_reported, known.fenced && !known.stopping);
-        // A single broker was never fenced, but the metadata may be older than its logs, so report them once anyway.
+        // A single broker was never fenced, but the metadata may be older than its logs, so report
+        // them once anyway.
         let replicas = if is_first || is_fenced { reports(is_first) } else { Vec::new() };
         if !is_fenced && replicas.is_empty() {
             self.has_reported = true;

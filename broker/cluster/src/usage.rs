@@ -9,8 +9,8 @@ use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
 use crate::metadata::field::fields;
 use crate::metadata::image::Image;
 
-/// The number of replicas that a report lists because they are large, and again because they move. A replica that is not
-/// listed takes at most a thousandth of its broker's space.
+/// The number of replicas that a report lists because they are large, and again because they move.
+/// A replica that is not listed takes at most a thousandth of its broker's space.
 const LISTED_MAX: usize = 1_000;
 
 fields! {
@@ -19,7 +19,8 @@ fields! {
         pub broker: BrokerId,
         /// The random number of this start.
         pub incarnation: u64,
-        /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if there were too few.
+        /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if
+        /// there were too few.
         pub sync_median: Option<Duration>,
         /// The brokers to which it has just failed to open a connection.
         pub unreachable: Vec<BrokerId>,
@@ -31,7 +32,8 @@ fields! {
         pub other_replica_bytes_max: u64,
     }
 
-    /// The space of a log directory. Files of other programs count as a smaller disk, not as a fuller one.
+    /// The space of a log directory. Files of other programs count as a smaller disk, not as a
+    /// fuller one.
     #[derive(Copy)]
     pub struct DiskUsage {
         pub directory: DirectoryId,
@@ -92,7 +94,7 @@ impl DiskUsage {
     /// The share above which a disk is relieved, and takes no replica at all.
     pub const FULL_PERCENT: u8 = DISK_FULL_PERCENT;
 
-    /// The share up to which a disk takes replicas that could stay where they are. The gap to [`Self::FULL_PERCENT`] keeps two
-    /// disks from trading a replica.
+    /// The share up to which a disk takes replicas that could stay where they are. The gap to
+    /// [`Self::FULL_PERCENT`] keeps two disks from trading a replica.
     pub const FILLED_PERCENT: u8 = 75;
 }

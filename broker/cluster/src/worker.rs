@@ -1,5 +1,5 @@
-//! The thread that owns the metadata log. On the controller it executes requests and serves observers; on an observer
-//! it stores the data that the controller sends.
+//! The thread that owns the metadata log. On the controller it executes requests and serves
+//! observers; on an observer it stores the data that the controller sends.
 
 mod core;
 
@@ -35,7 +35,8 @@ pub struct MetadataOptions {
     pub clock: Arc<dyn Clock>,
 }
 
-/// Owns the metadata log. Syncs block, so the worker runs on its own thread and never on an async worker.
+/// Owns the metadata log. Syncs block, so the worker runs on its own thread and never on an async
+/// worker.
 #[derive(Debug)]
 pub struct MetadataWorker {
     readiness: Readiness,
@@ -45,7 +46,8 @@ pub struct MetadataWorker {
 }
 
 impl MetadataWorker {
-    /// Creates a worker for `log`, and the handle to it. The publisher must have been created with the log's image.
+    /// Creates a worker for `log`, and the handle to it. The publisher must have been created with
+    /// the log's image.
     pub fn new(
         options: MetadataOptions,
         mut log: impl MetadataLog,
@@ -67,7 +69,8 @@ impl MetadataWorker {
         (Self { readiness, core, clock: options.clock, jobs }, handle)
     }
 
-    /// Reports a log that accepts no more entries to `readiness`, because the broker can then change no metadata.
+    /// Reports a log that accepts no more entries to `readiness`, because the broker can then
+    /// change no metadata.
     #[must_use]
     pub fn reporting_to(self, readiness: Readiness) -> Self {
         Self { readiness, ..self }

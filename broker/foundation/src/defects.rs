@@ -1,8 +1,10 @@
-//! Planted defects: mistakes that can be switched on one at a time, to prove that a test detects them.
+//! Planted defects: mistakes that can be switched on one at a time, to prove that a test detects
+//! them.
 //!
-//! Without the cargo feature `defects`, [`planted`] is a constant `false`, so release builds contain none of them. With
-//! the feature, a defect is active on one thread while the guard of [`plant`] exists, or in the whole process if the
-//! environment variable `THALWEG_DEFECT` lists it (for tests with real processes).
+//! Without the cargo feature `defects`, [`planted`] is a constant `false`, so release builds
+//! contain none of them. With the feature, a defect is active on one thread while the guard of
+//! [`plant`] exists, or in the whole process if the environment variable `THALWEG_DEFECT` lists it
+//! (for tests with real processes).
 
 use std::fmt;
 use std::str::FromStr;
@@ -30,7 +32,8 @@ defects! {
     SkipSync = "skip-sync",
     /// Publish the log end after a sync as the synced end, instead of the one before it.
     PublishEndAfterSync = "publish-end-after-sync",
-    /// After an unclean stop, trust the page cache above the recovery point: neither rewrite nor sync it.
+    /// After an unclean stop, trust the page cache above the recovery point: neither rewrite nor
+    /// sync it.
     TrustCachedTail = "trust-cached-tail",
     /// Truncate at a damaged batch below the recovery point, as for a torn tail.
     CutBelowRecoveryPoint = "cut-below-recovery-point",
@@ -54,7 +57,8 @@ defects! {
     SkipJournalSync = "skip-journal-sync",
     /// Reuse a file of the journal before its logs are synced in place.
     ReuseJournalEarly = "reuse-journal-early",
-    /// Copy only the active segment's tail to the journal, although a roll is not on stable storage.
+    /// Copy only the active segment's tail to the journal, although a roll is not on stable
+    /// storage.
     JournalAfterRoll = "journal-after-roll",
     /// Raise a log's recovery point with a sync of the journal.
     JournalRaisesRecoveryPoint = "journal-raises-recovery-point",
@@ -108,7 +112,8 @@ defects! {
     TrustKeyBucket = "trust-key-bucket",
     /// List only the aborts whose marker is in the same segment as the batches.
     SearchAbortsInOneSegment = "search-aborts-in-one-segment",
-    /// List the aborts of the current segments for batches of a segment that compaction has just replaced.
+    /// List the aborts of the current segments for batches of a segment that compaction has just
+    /// replaced.
     ListAbortsOfNewerSegments = "list-aborts-of-newer-segments",
     /// Create a missing partition folder again, empty.
     RecreateMissingFolder = "recreate-missing-folder",
@@ -132,7 +137,8 @@ defects! {
     ElectWithoutSupport = "elect-without-support",
     /// Let a voter that has lost its log vote under its former identity.
     BlankVoterVotes = "blank-voter-votes",
-    /// Let a controller that is cut off from the other voters fence brokers, and make other changes, in its own copy.
+    /// Let a controller that is cut off from the other voters fence brokers, and make other
+    /// changes, in its own copy.
     FenceWithoutMajority = "fence-without-majority",
     /// Answer a heartbeat without asking the other voters whether this broker still leads them.
     AnswerUnconfirmed = "answer-unconfirmed",
@@ -144,7 +150,8 @@ defects! {
     DeleteAboveHighWatermark = "delete-above-high-watermark",
     /// Remove a tombstone the first time that compaction reads it.
     DropTombstoneEarly = "drop-tombstone-early",
-    /// Measure the age of a tombstone by its segment's newest record, instead of by the horizon in its batch.
+    /// Measure the age of a tombstone by its segment's newest record, instead of by the horizon in
+    /// its batch.
     HorizonFromFileTime = "horizon-from-file-time",
     /// Replace segments by a compacted file before that file is synced.
     SwapWithoutSync = "swap-without-sync",
@@ -220,7 +227,8 @@ defects! {
     ApplyOldMarkerToOffsets = "apply-old-marker-to-offsets",
     /// Ignore a marker in a shard that has no pending offsets of its producer.
     SkipMarkerWithoutOffsets = "skip-marker-without-offsets",
-    /// Permit the writes of a transaction before the markers of the previous transaction are confirmed.
+    /// Permit the writes of a transaction before the markers of the previous transaction are
+    /// confirmed.
     PermitWhileEnding = "permit-while-ending",
     /// Answer an init before the markers of the previous transaction are confirmed.
     InitWhileEnding = "init-while-ending",
@@ -242,7 +250,8 @@ defects! {
     OverflowProducerEpoch = "overflow-producer-epoch",
     /// Accept an enlistment or an end on a connection that its client has replaced.
     AcceptOldConnection = "accept-old-connection",
-    /// Compare connections with the one that has opened the transaction, instead of the newest connection.
+    /// Compare connections with the one that has opened the transaction, instead of the newest
+    /// connection.
     KeepOpeningConnection = "keep-opening-connection",
     /// Ignore that participants know later transactions than a shard that has lost records.
     StayBehindParticipants = "stay-behind-participants",
@@ -280,13 +289,15 @@ defects! {
     CountBeforeComparison = "count-before-comparison",
     /// Count a follower as caught up only when it reaches the leader's current log end.
     LagByPresentEnd = "lag-by-present-end",
-    /// Propose an ISR without lagging followers, even if it has fewer members than `min.insync.replicas`.
+    /// Propose an ISR without lagging followers, even if it has fewer members than
+    /// `min.insync.replicas`.
     ShrinkBelowMinimum = "shrink-below-minimum",
     /// Truncate a follower with a diverging history to its high watermark.
     TruncateToHighWatermark = "truncate-to-high-watermark",
     /// Keep the published high watermark when the log is truncated below it.
     KeepHighWatermark = "keep-high-watermark",
-    /// Let a follower keep the producers of records that were never compared, because the leader has deleted that range.
+    /// Let a follower keep the producers of records that were never compared, because the leader
+    /// has deleted that range.
     KeepUncomparedProducers = "keep-uncompared-producers",
     /// Keep the producers and epochs of a log that a replica has dropped to start over.
     ResetKeepsProducers = "reset-keeps-producers",
@@ -302,7 +313,8 @@ defects! {
     TrustUnsyncedReplica = "trust-unsynced-replica",
     /// Elect the first replica that is back after a restart of all, without comparing its log.
     ElectWithoutComparison = "elect-without-comparison",
-    /// Elect a restarted replica that has waited in vain for a comparison, even if it may have lost records.
+    /// Elect a restarted replica that has waited in vain for a comparison, even if it may have lost
+    /// records.
     TrustUncomparedLog = "trust-uncompared-log",
     /// Finish a move before its new replicas are in sync.
     FinishBeforeInSync = "finish-before-in-sync",
@@ -310,7 +322,8 @@ defects! {
     FinishBelowMinimum = "finish-below-minimum",
     /// Remove the leaving replicas of a move without a new leader epoch.
     FinishInSameEpoch = "finish-in-same-epoch",
-    /// Delete the folder of a replica that was moved while its broker was down, whatever the other replicas have.
+    /// Delete the folder of a replica that was moved while its broker was down, whatever the other
+    /// replicas have.
     DeleteMovedFolderEarly = "delete-moved-folder-early",
     /// Count a sync that ended before a truncation after it.
     CountOldSync = "count-old-sync",

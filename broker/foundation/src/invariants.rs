@@ -1,8 +1,8 @@
 //! Violated invariants: bugs that the product has found in its own state.
 //!
-//! A state machine's `check_invariants` returns a [`Violation`] as a value, and its driver takes the affected part out of
-//! service. Tests must not tolerate that as one more outage, so in a build with the feature `defects` a violation aborts
-//! the process, unless a defect is planted.
+//! A state machine's `check_invariants` returns a [`Violation`] as a value, and its driver takes
+//! the affected part out of service. Tests must not tolerate that as one more outage, so in a build
+//! with the feature `defects` a violation aborts the process, unless a defect is planted.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -33,7 +33,8 @@ pub fn violations() -> u64 {
     VIOLATIONS.load(Ordering::Relaxed)
 }
 
-/// Returns a [`Violation`] from the function unless the condition holds. Only then are the named variables formatted.
+/// Returns a [`Violation`] from the function unless the condition holds. Only then are the named
+/// variables formatted.
 #[macro_export]
 macro_rules! invariant {
     ($holds:expr, $invariant:literal, $($value:ident),+ $(,)?) => {
@@ -61,8 +62,8 @@ mod in_tests {
         static PANICS: Cell<bool> = const { Cell::new(false) };
     }
 
-    /// Lets violations on this thread panic, even with a planted defect. For tests that run on one thread, such as
-    /// simulations, which can then name their seed.
+    /// Lets violations on this thread panic, even with a planted defect. For tests that run on one
+    /// thread, such as simulations, which can then name their seed.
     pub fn panic_on_this_thread() {
         PANICS.set(true);
     }
@@ -70,7 +71,8 @@ mod in_tests {
     pub(super) fn fail(violation: &Violation) {
         assert!(!PANICS.get(), "{violation}");
         if !is_any_planted() {
-            // A panic would end only one task of a broker. The test runner loses the output of `eprintln!` in an abort.
+            // A panic would end only one task of a broker. The test runner loses the output of
+            // `eprintln!` in an abort.
             drop(writeln!(stderr(), "{}: {violation}", thread::current().name().unwrap_or("")));
             process::abort();
         }

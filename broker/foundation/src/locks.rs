@@ -1,7 +1,7 @@
 //! Locks that stay usable after a thread has panicked while holding them.
 //!
-//! Use these methods only for values that a panic cannot leave inconsistent. Where it can, as with the log of a
-//! partition, call the methods of `std` and handle the error.
+//! Use these methods only for values that a panic cannot leave inconsistent. Where it can, as with
+//! the log of a partition, call the methods of `std` and handle the error.
 
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 

@@ -1,6 +1,7 @@
 //! The client of a member, for both kinds of groups.
 
-/// The client of a member. Descriptions show it, and classic groups recognise a replaced member by it.
+/// The client of a member. Descriptions show it, and classic groups recognise a replaced member by
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct ClientInfo {
     /// The client's name, from its handshake.

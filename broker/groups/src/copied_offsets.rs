@@ -1,7 +1,8 @@
 //! Offsets that a copier has read in another cluster.
 //!
-//! A copier may stall between its read and its commit. So a copied commit names the commit that it replaces, and gets a later
-//! time than that commit. It never replaces the commit of a consumer, who has then moved to this cluster.
+//! A copier may stall between its read and its commit. So a copied commit names the commit that it
+//! replaces, and gets a later time than that commit. It never replaces the commit of a consumer,
+//! who has then moved to this cluster.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::LeaderEpoch;

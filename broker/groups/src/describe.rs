@@ -31,8 +31,9 @@ pub struct GroupFigures {
     /// The total time for which partitions had no owner.
     pub stall: Duration,
     pub commits: u64,
-    /// The committed offset of each partition that it reads; [`Offset::NONE`] if there is none. Leaves out the copied
-    /// offsets in mirrors: the group runs at the source, so its lag here is no reason for an alert.
+    /// The committed offset of each partition that it reads; [`Offset::NONE`] if there is none.
+    /// Leaves out the copied offsets in mirrors: the group runs at the source, so its lag here is
+    /// no reason for an alert.
     pub offsets: Vec<(TopicPartition, Offset)>,
     /// For a queue, its progress in each of those partitions.
     pub queue: Option<Vec<SavedProgress>>,
@@ -110,9 +111,9 @@ impl Groups {
 }
 
 impl Group {
-    /// The partitions that the group reads: those with an offset, an owner or a target member. A group that has ever
-    /// had members reads whole topics, so this includes partitions that were added while it had none. Deleted topics
-    /// are excluded.
+    /// The partitions that the group reads: those with an offset, an owner or a target member. A
+    /// group that has ever had members reads whole topics, so this includes partitions that were
+    /// added while it had none. Deleted topics are excluded.
     fn read_partitions(
         &self,
         classic_owners: &HashMap<TopicPartition, Name>,

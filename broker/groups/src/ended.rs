@@ -1,7 +1,9 @@
-//! Groups that have ended by themselves a short time ago, because they had neither members nor offsets.
+//! Groups that have ended by themselves a short time ago, because they had neither members nor
+//! offsets.
 //!
-//! Kafka keeps such a group for up to ten minutes, so applications delete it after their last consumer has closed, and expect
-//! success. The names are not stored: another coordinator does not know them.
+//! Kafka keeps such a group for up to ten minutes, so applications delete it after their last
+//! consumer has closed, and expect success. The names are not stored: another coordinator does not
+//! know them.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -15,7 +15,8 @@ pub(crate) struct Figures {
     pub(crate) rebalances: u64,
     /// The total number of committed offsets.
     pub(crate) commits: u64,
-    /// The time for which partitions had no owner while the group had members, summed over all partitions.
+    /// The time for which partitions had no owner while the group had members, summed over all
+    /// partitions.
     stall: Duration,
     /// The number of partitions without an owner, and the time up to which `stall` includes them.
     unowned: u32,

@@ -1,7 +1,7 @@
 //! Checks the invariants of groups.
 //!
-//! A step is one record. The checks concern what the record changes, not the state before it: a shard that was loaded
-//! with skipped damage may contradict itself, and must be able to continue.
+//! A step is one record. The checks concern what the record changes, not the state before it: a
+//! shard that was loaded with skipped damage may contradict itself, and must be able to continue.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariant;
@@ -13,8 +13,8 @@ use crate::state::{Group, Groups};
 use crate::stored::Current;
 
 impl Groups {
-    /// The first violated invariant. If there is one, no record of the last round may be written, none of its responses may
-    /// be sent, and these groups must be dropped.
+    /// The first violated invariant. If there is one, no record of the last round may be written,
+    /// none of its responses may be sent, and these groups must be dropped.
     pub const fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
@@ -47,7 +47,8 @@ impl Groups {
         Ok(())
     }
 
-    /// In a debug build, compares the totals and owners with the members. Takes as long as a look at all groups.
+    /// In a debug build, compares the totals and owners with the members. Takes as long as a look
+    /// at all groups.
     pub(crate) fn check_totals(&mut self) {
         if cfg!(debug_assertions) && self.violation.is_none() {
             self.violation = self.compare_totals().err();

@@ -1,14 +1,16 @@
-//! The groups and transactional ids of one shard, as a pure state machine: [`ShardState`] gets requests with the current
-//! time, and returns records to write, responses and markers.
+//! The groups and transactional ids of one shard, as a pure state machine: [`ShardState`] gets
+//! requests with the current time, and returns records to write, responses and markers.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! Does not read a clock, send or store anything. Only `replay` changes the stored state, by applying records, both live and
-//! when loading. Sessions, drain timers, waiting requests and counters restart with each load.
+//! Does not read a clock, send or store anything. Only `replay` changes the stored state, by
+//! applying records, both live and when loading. Sessions, drain timers, waiting requests and
+//! counters restart with each load.
 //!
-//! Invariants: a partition has at most one owner in a group, and gets a new one only after the old one has released it
-//! or was fenced; a commit is accepted only in its member's current epoch; loading restores exactly the stored state.
-//! The modules `transaction`, `pending_offsets` and `share` state their own invariants.
+//! Invariants: a partition has at most one owner in a group, and gets a new one only after the old
+//! one has released it or was fenced; a commit is accepted only in its member's current epoch;
+//! loading restores exactly the stored state. The modules `transaction`, `pending_offsets` and
+//! `share` state their own invariants.
 
 pub mod assignor;
 mod classic;

@@ -16,7 +16,8 @@ const QUEUE_BYTES_MAX: usize = 255;
 /// The lengths of names that coordinators serve below metadata version 4.
 const EARLIER_GROUP_BYTES: RangeInclusive<usize> = 1..=255;
 
-/// The maximum number of partitions in one request. Duplicates are processed like separate requests, in order.
+/// The maximum number of partitions in one request. Duplicates are processed like separate
+/// requests, in order.
 const ITEMS_MAX: usize = 100_000;
 
 /// Each record repeats the group's name. This limits the copies for one request, in bytes.
@@ -33,7 +34,8 @@ pub fn check_group(name: &str) -> Result<(), GroupError> {
     Ok(())
 }
 
-/// Like [`check_group`], where the name must not be empty: for members, and for commits in Thalweg's own protocol.
+/// Like [`check_group`], where the name must not be empty: for members, and for commits in
+/// Thalweg's own protocol.
 pub(crate) fn check_named_group(name: &str) -> Result<(), GroupError> {
     if name.is_empty() {
         return Err(GroupError::InvalidGroup { found: 0, max: GROUP_BYTES_MAX });
@@ -83,7 +85,8 @@ pub(crate) fn shortened(name: &str) -> String {
     name.split_at(name.floor_char_boundary(*EARLIER_GROUP_BYTES.end())).0.to_owned()
 }
 
-/// Checks that the group has room for the offsets that a commit adds. It has `pending` lists of pending offsets.
+/// Checks that the group has room for the offsets that a commit adds. It has `pending` lists of
+/// pending offsets.
 pub(crate) fn check_offset_limit(
     group: &Group,
     pending: usize,

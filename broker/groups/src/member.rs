@@ -12,7 +12,8 @@ use crate::request::Subscription;
 use crate::stored::{Current, StoredMember};
 use crate::viewer::Viewer;
 
-/// A member. The first three fields come from its records; the others are reset when a shard is loaded.
+/// A member. The first three fields come from its records; the others are reset when a shard is
+/// loaded.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
     /// `None` only while its records are being read.

@@ -44,8 +44,8 @@ pub(crate) enum EpochClaim {
 }
 
 impl Groups {
-    /// Processes a heartbeat. Afterwards the member is in the group or removed from it. `advance` returns its
-    /// assignment, once the targets of the round are known.
+    /// Processes a heartbeat. Afterwards the member is in the group or removed from it. `advance`
+    /// returns its assignment, once the targets of the round are known.
     pub(crate) fn enter(
         &mut self,
         beat: &Heartbeat,
@@ -190,8 +190,8 @@ impl Groups {
         self.write(Record::Group(Arc::clone(name), Some(stored)));
     }
 
-    /// The member that the joining one replaces: itself if it is known, or the absent static member with the same
-    /// instance.
+    /// The member that the joining one replaces: itself if it is known, or the absent static member
+    /// with the same instance.
     fn predecessor(&self, beat: &Heartbeat) -> Result<Option<Name>, GroupError> {
         let Some(group) = self.groups.get(beat.group.as_str()) else { return Ok(None) };
         if !group.classic.is_empty() {
@@ -229,7 +229,8 @@ impl Groups {
             return;
         }
         let target = known.target.clone();
-        // After damaged records were skipped, the absent member may list partitions that have a new owner.
+        // After damaged records were skipped, the absent member may list partitions that have a new
+        // owner.
         let is_owned = |at: &_| found.is_owner(before, *at);
         let current = Current {
             epoch: MemberEpoch::JOIN,
@@ -257,8 +258,8 @@ impl Groups {
             || GroupError::UnknownMember { group: beat.group.clone(), member: beat.member.clone() };
         let member = self.member(&group, &id).ok_or_else(unknown)?;
         let stored = member.stored.as_ref().ok_or_else(unknown)?;
-        // A subscription that was sent with the previous epoch may be older than the stored one. If they differ, the member
-        // has to join again with the one that it wants.
+        // A subscription that was sent with the previous epoch may be older than the stored one. If
+        // they differ, the member has to join again with the one that it wants.
         let claim = if beat.epoch == member.current.epoch {
             EpochClaim::Current
         } else if beat.epoch == member.current.previous

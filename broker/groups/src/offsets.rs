@@ -20,11 +20,12 @@ use crate::request::{Commit, CommitItem, CommittedOffset, DeleteOffsets, Each, F
 use crate::state::{Group, Groups};
 use crate::transaction::TransactionError;
 
-/// The stored leader epoch of a commit whose offset and epoch are both -1. It tells the commit from the empty entry of a topic
-/// that has replaced another one.
+/// The stored leader epoch of a commit whose offset and epoch are both -1. It tells the commit from
+/// the empty entry of a topic that has replaced another one.
 const COMMITTED_NONE: LeaderEpoch = LeaderEpoch::new(-2);
 
-/// The time after which a missing topic counts as deleted. It must exceed the delay of any broker's metadata.
+/// The time after which a missing topic counts as deleted. It must exceed the delay of any broker's
+/// metadata.
 pub(crate) const ABSENT_MAX: Duration = Duration::from_mins(1);
 
 impl Groups {
@@ -62,14 +63,16 @@ impl Groups {
         let known = self.groups.get(commit.group.as_str());
         let mut stale = None;
         match known {
-            // Before KIP-447, a transactional producer knows neither the member for which it commits, nor its epoch. With only an
-            // epoch, the commit is from a consumer that has lost its membership.
+            // Before KIP-447, a transactional producer knows neither the member for which it
+            // commits, nor its epoch. With only an epoch, the commit is from a consumer that has
+            // lost its membership.
             Some(_)
                 if is_transactional
                     && commit.member.is_empty()
                     && commit.epoch < MemberEpoch::JOIN => {}
             Some(group) => match check_writer(group, &commit.group, &commit.member, commit.epoch) {
-                // Kafka's clients repeat only automatic commits, and a transaction would be aborted. So check each partition.
+                // Kafka's clients repeat only automatic commits, and a transaction would be
+                // aborted. So check each partition.
                 Err(error @ GroupError::StaleMemberEpoch { .. })
                     if !commit.is_strict || is_transactional =>
                 {
@@ -153,7 +156,8 @@ impl Groups {
         if number >= facts.partitions {
             return Err(GroupError::UnknownPartition { name: context.name_of_partition(at) });
         }
-        // Earlier releases take only -1 for "no offset", and would give other negative offsets to Thalweg's own clients.
+        // Earlier releases take only -1 for "no offset", and would give other negative offsets to
+        // Thalweg's own clients.
         if item.offset < Offset::NONE && !commit.is_strict && !context.is_upgraded {
             return Err(needs_upgrade(&commit.group, "an offset below -1"));
         }
@@ -211,7 +215,8 @@ impl Groups {
     ) -> Result<Each<CommittedOffset>, GroupError> {
         check_group(&fetch.group)?;
         check_count(&fetch.group, fetch.partitions.as_ref().map_or(0, Vec::len))?;
-        // A deposed coordinator would miss the offsets of later transactions, whose input would be processed twice.
+        // A deposed coordinator would miss the offsets of later transactions, whose input would be
+        // processed twice.
         self.needs_barrier |= fetch.requires_stable && !self.pending_offsets.is_empty();
         let group = self.groups.get(fetch.group.as_str());
         match group {
@@ -358,13 +363,14 @@ impl Groups {
 }
 
 impl Group {
-    /// The offset at which the group continues in a partition. Kafka's clients commit negative offsets to have none.
+    /// The offset at which the group continues in a partition. Kafka's clients commit negative
+    /// offsets to have none.
     pub(crate) fn committed(&self, at: TopicPartition) -> Option<&CommittedOffset> {
         self.offsets.get(&at).filter(|committed| committed.offset >= Offset::ZERO)
     }
 
-    /// The last commit in a partition, as its client sent it. A topic that has replaced another one may have an entry without a
-    /// commit.
+    /// The last commit in a partition, as its client sent it. A topic that has replaced another one
+    /// may have an entry without a commit.
     fn last_commit(&self, at: TopicPartition) -> Option<CommittedOffset> {
         let stored =
             self.offsets.get(&at).filter(|it| !is_empty_entry(it.offset, it.leader_epoch))?;
@@ -407,7 +413,8 @@ fn is_empty_entry(offset: Offset, leader_epoch: LeaderEpoch) -> bool {
     offset == Offset::NONE && leader_epoch == LeaderEpoch::UNCHECKED
 }
 
-/// Checks that the client may commit: a member in its current epoch, or any client while the group has no members.
+/// Checks that the client may commit: a member in its current epoch, or any client while the group
+/// has no members.
 fn check_writer(
     group: &Group,
     name: &str,

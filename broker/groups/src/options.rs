@@ -38,7 +38,8 @@ pub struct GroupOptions {
     pub save_bytes_max: usize,
     /// The retention time of offsets in a group without members.
     pub offsets_retention: Duration,
-    /// Retention times of single groups. A name that ends in `*` is a prefix. The first match applies.
+    /// Retention times of single groups. A name that ends in `*` is a prefix. The first match
+    /// applies.
     pub offsets_retention_overrides: Vec<(String, Duration)>,
 }
 
@@ -115,10 +116,12 @@ pub trait Topics: Sync {
 
     fn name_of(&self, id: TopicId) -> Option<&str>;
 
-    /// Whether the topic was deleted. One that is only missing may be newer than this broker's metadata.
+    /// Whether the topic was deleted. One that is only missing may be newer than this broker's
+    /// metadata.
     fn was_deleted(&self, id: TopicId) -> bool;
 
-    /// Whether the metadata has lost changes, so that a missing topic may return with a newer copy of the metadata.
+    /// Whether the metadata has lost changes, so that a missing topic may return with a newer copy
+    /// of the metadata.
     fn may_be_incomplete(&self) -> bool {
         false
     }
@@ -134,7 +137,8 @@ pub trait Topics: Sync {
     /// Whether the cluster has any ACL.
     fn has_acls(&self) -> bool;
 
-    /// Whether the ACLs allow the user, with the groups of its token, at this address to describe the topic.
+    /// Whether the ACLs allow the user, with the groups of its token, at this address to describe
+    /// the topic.
     fn may_describe(
         &self,
         user: &str,
@@ -178,11 +182,13 @@ pub struct GroupContext<'a> {
     pub transactional_ids_elsewhere: usize,
     /// The parts that users have in those groups and ids; `None` if there are no other shards.
     pub other_shards: Option<&'a dyn OtherShards>,
-    /// The user for whom a new group or id counts. The shard sets it for a request that names its user.
+    /// The user for whom a new group or id counts. The shard sets it for a request that names its
+    /// user.
     pub user: Option<&'a Arc<str>>,
     /// Whether the controller has confirmed recently that this broker's metadata is current.
     pub has_current_lease: bool,
-    /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release reads these records.
+    /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release
+    /// reads these records.
     pub is_upgraded: bool,
     /// Whether the cluster has metadata version 5, which queues and copied offsets need.
     pub has_queues: bool,

@@ -1,7 +1,7 @@
 //! Compiled patterns of topic names, shared by all members that use them.
 //!
-//! Patterns come from untrusted clients. So matching takes linear time, the compiled size is limited, and no pattern is
-//! compiled again when other members or topics come and go.
+//! Patterns come from untrusted clients. So matching takes linear time, the compiled size is
+//! limited, and no pattern is compiled again when other members or topics come and go.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -35,8 +35,8 @@ impl Pattern {
     }
 }
 
-/// Cache of matching topics, keyed by the pattern's address, so that each pattern is matched only once for all members
-/// and groups. Holding the `Arc` keeps the address from being reused.
+/// Cache of matching topics, keyed by the pattern's address, so that each pattern is matched only
+/// once for all members and groups. Holding the `Arc` keeps the address from being reused.
 pub(crate) type Matched = HashMap<*const Pattern, (Arc<Pattern>, Vec<TopicId>)>;
 
 /// The patterns in use.
@@ -49,7 +49,8 @@ pub(crate) struct Patterns {
 }
 
 impl Patterns {
-    /// Returns the pattern, and compiles it unless a member uses it already. An error contains the reason for people.
+    /// Returns the pattern, and compiles it unless a member uses it already. An error contains the
+    /// reason for people.
     pub(crate) fn compiled(&mut self, text: &str) -> Result<Arc<Pattern>, String> {
         if let Some(pattern) = self.kept.get(text).and_then(Weak::upgrade) {
             return Ok(pattern);

@@ -5,8 +5,9 @@
 //! released:  the member reported it in that epoch, has left, or was fenced; or it knows that epoch, and the topic was deleted
 //! assigned:  the partitions of its target that have no owner
 //! ```
-//! A member's epoch increases with each revocation, and its reports count only in its current epoch. So a report from
-//! before the revocation cannot be mistaken for the release. Members whose partitions remain are not notified.
+//! A member's epoch increases with each revocation, and its reports count only in its current
+//! epoch. So a report from before the revocation cannot be mistaken for the release. Members whose
+//! partitions remain are not notified.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,8 +29,8 @@ use crate::stored::{Current, StoredGroup};
 use crate::subscribed::Subscribed;
 
 impl Groups {
-    /// Computes the targets of all changed groups, once for all changes of a round. Removes groups without members and
-    /// offsets.
+    /// Computes the targets of all changed groups, once for all changes of a round. Removes groups
+    /// without members and offsets.
     pub(crate) fn settle(&mut self, context: &GroupContext<'_>) {
         let mut matched = Matched::new();
         for name in std::mem::take(&mut self.dirty) {
@@ -95,7 +96,8 @@ impl Groups {
         }
     }
 
-    /// Releases partitions outside the target of an absent static member immediately, because it reads nothing.
+    /// Releases partitions outside the target of an absent static member immediately, because it
+    /// reads nothing.
     fn release_of_absent(&mut self, group: &Name, id: &Name) {
         let Some(member) = self.member(group, id).filter(|member| member.is_away()) else { return };
         let assigned = member.current.assigned.shared_with(&member.target);
@@ -127,14 +129,16 @@ impl Groups {
         let has_released = |owned: &Partitions| !owned.touches(&member.current.revoking);
         let released = match &reported {
             Some(owned) => has_released(owned),
-            // librdkafka ignores a partition whose topic was deleted before it learned the name, and never reports its release.
+            // librdkafka ignores a partition whose topic was deleted before it learned the name,
+            // and never reports its release.
             None => counts && member.current.revoking.were_deleted(context.topics),
         };
-        // A join of a known member may be an old message: only return its current state, and continue with its next
-        // heartbeat.
+        // A join of a known member may be an old message: only return its current state, and
+        // continue with its next heartbeat.
         let fresh = member.current.epoch == MemberEpoch::JOIN;
-        // Kafka's clients report only changes. One that never received a partition would not report its release, so repeat
-        // the assignment first; but only once, because the client may be unable to use the partition.
+        // Kafka's clients report only changes. One that never received a partition would not report
+        // its release, so repeat the assignment first; but only once, because the client may be
+        // unable to use the partition.
         let mut repeats = reported.as_ref().is_some_and(|owned| member.has_missed(owned));
         if planted(Defect::RevokeLostAssignment) {
             repeats = false;
@@ -144,7 +148,8 @@ impl Groups {
             if advances { group.next(&id, member, epoch, released, context.topics) } else { None };
         if let Some(member) = group.members.get_mut(&id) {
             if let Some(reported) = reported {
-                // Do not store a report with more partitions than the member owns: it could use unlimited memory.
+                // Do not store a report with more partitions than the member owns: it could use
+                // unlimited memory.
                 let has = member.current.assigned.len() + member.current.revoking.len();
                 member.reported = Some(reported).filter(|reported| reported.len() <= has);
             }
@@ -267,7 +272,8 @@ impl Group {
         (next != *before).then_some(next)
     }
 
-    /// The assignor that most members request, the first by name if there is a tie. Without requests, the default one.
+    /// The assignor that most members request, the first by name if there is a tie. Without
+    /// requests, the default one.
     fn preferred_assignor(&self) -> &'static dyn Assignor {
         let asked = self.members.values().filter_map(|m| m.stored.as_ref()?.assignor.as_deref());
         let mut votes = BTreeMap::new();

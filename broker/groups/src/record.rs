@@ -1,8 +1,10 @@
-//! The keyed records of a shard. The last record of each key is valid; one without a value deletes the key.
+//! The keyed records of a shard. The last record of each key is valid; one without a value deletes
+//! the key.
 //!
-//! A key starts with its kind, a value with its version, each a `u16`. `docs/formats/disk-format.md` describes them, and golden
-//! files pin them. Both kinds of groups share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones.
-//! Kinds 9 to 12 are for transactions, and exist only from metadata version 4 on. Kinds 13 and 14 name
+//! A key starts with its kind, a value with its version, each a `u16`.
+//! `docs/formats/disk-format.md` describes them, and golden files pin them. Both kinds of groups
+//! share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones. Kinds 9 to
+//! 12 are for transactions, and exist only from metadata version 4 on. Kinds 13 and 14 name
 //! creators, and kinds 15 and 16 are the saves and the topics of a queue, from version 5 on.
 
 use std::sync::Arc;
@@ -53,7 +55,8 @@ pub enum Record {
     Generation(Name, Option<StoredGeneration>),
     /// A transactional id.
     Transaction(Name, Option<StoredTransaction>),
-    /// The offsets that unfinished transactions have committed for a group in a partition, oldest first.
+    /// The offsets that unfinished transactions have committed for a group in a partition, oldest
+    /// first.
     PendingOffsets(Name, TopicPartition, Option<Vec<PendingOffset>>),
     /// The last marker of a producer for the groups of this shard.
     LastMarker(ProducerId, Option<LastMarker>),

@@ -1,9 +1,10 @@
 //! Topics that replace deleted ones of the same name.
 //!
-//! Committed offsets belong to a topic id. When a topic is created again, a group without members would therefore show no
-//! lag in it. So each offset in the old topic is replaced with an empty entry for the same partition of the new one: the group
-//! reads that partition, and has committed nothing. Its next member starts as in any new topic. Queues follow the names that they
-//! store, in `share/topic_names.rs`.
+//! Committed offsets belong to a topic id. When a topic is created again, a group without members
+//! would therefore show no lag in it. So each offset in the old topic is replaced with an empty
+//! entry for the same partition of the new one: the group reads that partition, and has committed
+//! nothing. Its next member starts as in any new topic. Queues follow the names that they store, in
+//! `share/topic_names.rs`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,7 +17,8 @@ use crate::request::CommittedOffset;
 use crate::state::{Groups, OffsetTopic};
 
 impl Groups {
-    /// Remembers the name of a topic with offsets, because nobody knows it once the topic is deleted.
+    /// Remembers the name of a topic with offsets, because nobody knows it once the topic is
+    /// deleted.
     pub(crate) fn remember_name(&mut self, id: TopicId, topics: &dyn Topics) {
         if let Some(topic) = self.offset_topics.get_mut(&id)
             && topic.name.is_none()
@@ -66,7 +68,8 @@ impl Groups {
         }
     }
 
-    /// Notes that the group reads the partition of a newer topic that corresponds to `at`, if there is one.
+    /// Notes that the group reads the partition of a newer topic that corresponds to `at`, if there
+    /// is one.
     fn read_replacement(
         &mut self,
         name: &Name,

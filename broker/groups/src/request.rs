@@ -21,14 +21,17 @@ use crate::transaction::{
 };
 use crate::viewer::Viewer;
 
-/// The state of a group, for both kinds. Kafka's names of a classic group's states are in the docs of each.
+/// The state of a group, for both kinds. Kafka's names of a classic group's states are in the docs
+/// of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GroupState {
     /// It has no members.
     Empty,
-    /// It has changed, and its target is being computed; or its members must join again (`PreparingRebalance`).
+    /// It has changed, and its target is being computed; or its members must join again
+    /// (`PreparingRebalance`).
     Assigning,
-    /// Partitions are moving between owners; or the leader is assigning them (`CompletingRebalance`).
+    /// Partitions are moving between owners; or the leader is assigning them
+    /// (`CompletingRebalance`).
     Reconciling,
     /// Every member owns exactly its target.
     Stable,
@@ -62,8 +65,8 @@ pub struct Heartbeat {
     pub pattern: Option<String>,
     /// `None` leaves the choice to the other members, then to the broker.
     pub assignor: Option<String>,
-    /// The partitions that the member reads now; `None` if they have not changed since its last report. Sent after each
-    /// response with a target.
+    /// The partitions that the member reads now; `None` if they have not changed since its last
+    /// report. Sent after each response with a target.
     pub owned: Option<Vec<TopicPartition>>,
     pub client: ClientInfo,
     pub viewer: Viewer,
@@ -94,8 +97,8 @@ pub struct HeartbeatAnswer {
     pub heartbeat_interval_ms: u32,
     /// Whether the member owns exactly the partitions that it should.
     pub is_settled: bool,
-    /// All partitions that the member should own now; `None` if they have not changed. Repeated until `owned` contains
-    /// the same.
+    /// All partitions that the member should own now; `None` if they have not changed. Repeated
+    /// until `owned` contains the same.
     pub target: Option<Vec<AssignedTopic>>,
 }
 
@@ -117,11 +120,11 @@ pub struct Commit {
     pub member: String,
     /// The instance id of a static classic member.
     pub instance: Option<String>,
-    /// The member's epoch, or the generation of a classic member; [`MemberEpoch::NONE`] for clients that are not
-    /// members.
+    /// The member's epoch, or the generation of a classic member; [`MemberEpoch::NONE`] for clients
+    /// that are not members.
     pub epoch: MemberEpoch,
-    /// Whether to refuse negative offsets, those beyond the log end, partitions that the member does not own, and a group
-    /// with an empty name. Kafka's protocol has no such rules.
+    /// Whether to refuse negative offsets, those beyond the log end, partitions that the member
+    /// does not own, and a group with an empty name. Kafka's protocol has no such rules.
     pub is_strict: bool,
     pub items: Vec<CommitItem>,
 }
@@ -148,7 +151,8 @@ pub struct CommitItem {
     pub metadata: String,
 }
 
-/// Commits the offsets that a group has in another cluster. Each partition succeeds or fails separately.
+/// Commits the offsets that a group has in another cluster. Each partition succeeds or fails
+/// separately.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CopyOffsets {
     pub group: String,
@@ -162,7 +166,8 @@ pub struct CopiedItem {
     pub partition: TopicPartition,
     pub offset: Offset,
     pub metadata: String,
-    /// The offset that the copier has read here, with its commit time; `None` if the group had none.
+    /// The offset that the copier has read here, with its commit time; `None` if the group had
+    /// none.
     pub replaces: Option<(Offset, TimestampMs)>,
     /// For a queue, a snapshot of its entries, whose start offset then counts instead of `offset`.
     pub save: Option<Save>,
@@ -208,9 +213,11 @@ pub struct FetchOffsets {
 /// The committed offset of a group in one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// The offset of the next record to read. Negative if there is none: -1, or what a Kafka client has committed.
+    /// The offset of the next record to read. Negative if there is none: -1, or what a Kafka client
+    /// has committed.
     pub offset: Offset,
-    /// The leader epoch of the last processed record, or -1. Descriptions also show [`LeaderEpoch::COPIED`].
+    /// The leader epoch of the last processed record, or -1. Descriptions also show
+    /// [`LeaderEpoch::COPIED`].
     pub leader_epoch: LeaderEpoch,
     /// The metadata that was committed with it.
     pub metadata: String,
@@ -264,12 +271,13 @@ pub struct DescribedGroup {
     pub offsets: Vec<DescribedOffset>,
     /// The number of reassignments since this coordinator loaded the group.
     pub rebalances: u64,
-    /// The time for which partitions had no owner while the group had members, summed over all partitions since the
-    /// group was loaded.
+    /// The time for which partitions had no owner while the group had members, summed over all
+    /// partitions since the group was loaded.
     pub stall_ms: u64,
     /// The number of offsets committed in the last minute.
     pub commits_per_minute: u64,
-    /// The number of topics with offsets that are left out, because the caller may not describe them.
+    /// The number of topics with offsets that are left out, because the caller may not describe
+    /// them.
     pub hidden_topics: usize,
 }
 
@@ -419,7 +427,8 @@ impl Request {
         }
     }
 
-    /// Whether the request may write the records of transactions, which earlier releases do not know.
+    /// Whether the request may write the records of transactions, which earlier releases do not
+    /// know.
     pub(crate) const fn needs_transactions(&self) -> bool {
         matches!(
             self,

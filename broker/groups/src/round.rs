@@ -1,5 +1,5 @@
-//! One round of a shard: processes all requests since the last round in order, and returns the records to write before
-//! the responses may be sent.
+//! One round of a shard: processes all requests since the last round in order, and returns the
+//! records to write before the responses may be sent.
 
 use thalweg_base::Monotonic;
 use thalweg_foundation::defects::{Defect, planted};
@@ -18,13 +18,16 @@ use crate::transaction::{Decision, Markers};
 pub struct Round {
     /// The records to write, in order. They are already applied to the groups.
     pub records: Vec<Record>,
-    /// The responses, in the order of the requests. None may be sent before all records up to this round are committed.
+    /// The responses, in the order of the requests. None may be sent before all records up to this
+    /// round are committed.
     pub answers: Vec<Result<Answer, GroupError>>,
-    /// The responses to earlier requests, or to pending ones of this round. The same condition applies to them.
+    /// The responses to earlier requests, or to pending ones of this round. The same condition
+    /// applies to them.
     pub completed: Vec<(PendingId, Result<Answer, GroupError>)>,
     /// The fenced members.
     pub fenced: Vec<Fenced>,
-    /// The markers to send, under the same condition as the responses: then even a deposed coordinator sends true markers.
+    /// The markers to send, under the same condition as the responses: then even a deposed
+    /// coordinator sends true markers.
     pub markers: Vec<Markers>,
     /// The transactions that were decided.
     pub decisions: Vec<Decision>,
@@ -41,8 +44,8 @@ pub(crate) enum Step {
 }
 
 impl Groups {
-    /// Completes a round whose requests have all begun, so that members have joined and left. Each target is computed once for
-    /// all changes, then the members get their assignments.
+    /// Completes a round whose requests have all begun, so that members have joined and left. Each
+    /// target is computed once for all changes, then the members get their assignments.
     pub(crate) fn answer(&mut self, begun: Vec<Step>, context: &GroupContext<'_>) -> Round {
         self.settle(context);
         let answers = begun.into_iter().map(|step| match step {
@@ -70,7 +73,8 @@ impl Groups {
         Round { records, completed: self.pending.take_completed(), ..Round::default() }
     }
 
-    /// Expires sessions. All requests received up to `processed_until` were processed, so sessions expire against that time.
+    /// Expires sessions. All requests received up to `processed_until` were processed, so sessions
+    /// expire against that time.
     pub(crate) fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
         self.processed_until = processed_until;
         if planted(Defect::NeverFence) {

@@ -23,7 +23,8 @@ pub struct Fenced {
 }
 
 impl Groups {
-    /// Fences members whose session has expired, or that did not release revoked partitions in time.
+    /// Fences members whose session has expired, or that did not release revoked partitions in
+    /// time.
     pub(crate) fn expire_members(&mut self, processed_until: Monotonic) -> Vec<Fenced> {
         let mut fenced = Vec::new();
         for (name, group) in &self.groups {

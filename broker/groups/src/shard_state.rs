@@ -1,4 +1,5 @@
-//! The whole state of a shard: its groups and its transactional ids. They share one log, one queue and one round.
+//! The whole state of a shard: its groups and its transactional ids. They share one log, one queue
+//! and one round.
 
 use std::sync::Arc;
 
@@ -17,8 +18,8 @@ use crate::shares::{ShareKind, UserCounts};
 use crate::state::Groups;
 use crate::transaction::{TransactionError, TransactionFigures, TransactionOptions, Transactions};
 
-/// The state of a shard. Its driver writes the records of each [`Round`], and sends the responses and markers once those
-/// records and all earlier records are committed.
+/// The state of a shard. Its driver writes the records of each [`Round`], and sends the responses
+/// and markers once those records and all earlier records are committed.
 #[derive(Debug)]
 pub struct ShardState {
     groups: Groups,
@@ -39,8 +40,8 @@ impl ShardState {
         }
     }
 
-    /// Completes the load: starts sessions and timeouts, and repeats the unconfirmed markers. The records that were read must
-    /// be committed.
+    /// Completes the load: starts sessions and timeouts, and repeats the unconfirmed markers. The
+    /// records that were read must be committed.
     pub fn loaded(&mut self, context: &GroupContext<'_>) -> Round {
         let records = self.groups.loaded(context);
         self.transactions.loaded(context);
@@ -125,8 +126,8 @@ impl ShardState {
         step
     }
 
-    /// Ends sessions, waits and transactions, and repeats markers. All requests received up to `processed_until` were
-    /// processed, so deadlines pass against that time.
+    /// Ends sessions, waits and transactions, and repeats markers. All requests received up to
+    /// `processed_until` were processed, so deadlines pass against that time.
     pub fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
         if context.is_upgraded {
             self.transactions.tick(context, processed_until);
@@ -147,7 +148,8 @@ impl ShardState {
         self.groups.topics_changed(changes, context)
     }
 
-    /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call it rarely.
+    /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call
+    /// it rarely.
     pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
         if context.is_upgraded && context.may_expire {
             self.transactions.expire_ids(context);
@@ -157,7 +159,8 @@ impl ShardState {
         self.finish(round, context)
     }
 
-    /// Completes a round of the groups with the results of the transactions. Any record serves as a barrier.
+    /// Completes a round of the groups with the results of the transactions. Any record serves as a
+    /// barrier.
     fn finish(&mut self, mut round: Round, context: &GroupContext<'_>) -> Round {
         self.transactions.add_to(&mut round);
         let needs_barrier = std::mem::take(&mut self.groups.needs_barrier)
@@ -173,15 +176,16 @@ impl ShardState {
         self.groups.has_deadlines() || self.transactions.count() > 0
     }
 
-    /// The shortest list of records that gives this state, in order. A replay of the written records gives the same list.
+    /// The shortest list of records that gives this state, in order. A replay of the written
+    /// records gives the same list.
     pub fn stored(&self) -> Vec<Record> {
         let mut records = self.groups.stored();
         records.extend(self.transactions.stored());
         records
     }
 
-    /// The first violated invariant; each record is checked before it is applied. If there is one, nothing of the last round
-    /// may be written or sent, and this state must be dropped.
+    /// The first violated invariant; each record is checked before it is applied. If there is one,
+    /// nothing of the last round may be written or sent, and this state must be dropped.
     pub fn violation(&self) -> Option<&Violation> {
         self.groups.violation().or(self.transactions.violation.as_ref())
     }

@@ -4,8 +4,8 @@
 //! without a login or from earlier releases, count together like those of one more user.
 //!
 //! A user may create another one while it has fewer than are left of twice the limit. So nobody is
-//! refused below the limit, and a single user gets exactly the limit. If that user has taken it all,
-//! a second user still gets half of the limit, a third a quarter, and so on.
+//! refused below the limit, and a single user gets exactly the limit. If that user has taken it
+//! all, a second user still gets half of the limit, a third a quarter, and so on.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

@@ -243,8 +243,8 @@ impl Groups {
         self.replay(record);
     }
 
-    /// Completes the load: starts a new session for every member, and recomputes unfinished targets. Returns the
-    /// records to write.
+    /// Completes the load: starts a new session for every member, and recomputes unfinished
+    /// targets. Returns the records to write.
     pub(crate) fn loaded(&mut self, context: &GroupContext<'_>) -> Vec<Record> {
         self.remember_names(context.topics);
         // Skipped damage may have left a creator without its group.
@@ -275,10 +275,12 @@ impl Groups {
         std::mem::take(&mut self.written)
     }
 
-    /// Repairs groups and members of which a crash between two batches of one round left only some records.
+    /// Repairs groups and members of which a crash between two batches of one round left only some
+    /// records.
     fn complete(&mut self, name: &Name, wall: TimestampMs) {
         let Some(group) = self.groups.get(name) else { return };
-        // A complete round leaves no member in the epoch in which it joins. The join of this one was never answered.
+        // A complete round leaves no member in the epoch in which it joins. The join of this one
+        // was never answered.
         let is_half = |m: &Member| m.stored.is_none() || m.current.epoch == MemberEpoch::JOIN;
         let half = |(id, member): (&Name, &Member)| is_half(member).then(|| Arc::clone(id));
         let halves: Vec<Name> = group.members.iter().filter_map(half).collect();
@@ -318,7 +320,8 @@ impl Groups {
         }
     }
 
-    /// Applies a record and adds it to the records to write. A group ends together with its creator.
+    /// Applies a record and adds it to the records to write. A group ends together with its
+    /// creator.
     pub(crate) fn write(&mut self, record: Record) {
         if let Record::Group(name, None) = &record
             && self.creators.of(name).is_some()
@@ -471,7 +474,8 @@ impl Groups {
         self.groups.get_mut(group)?.members.get_mut(member)
     }
 
-    /// The shortest list of records that gives this state, in order. Equal for two shards with equal groups.
+    /// The shortest list of records that gives this state, in order. Equal for two shards with
+    /// equal groups.
     pub fn stored(&self) -> Vec<Record> {
         let mut records = Vec::new();
         for (name, group) in self.groups.iter().collect::<BTreeMap<_, _>>() {

@@ -1,4 +1,5 @@
-//! The encoding of groups, members and offsets in records, as described in `docs/formats/disk-format.md`.
+//! The encoding of groups, members and offsets in records, as described in
+//! `docs/formats/disk-format.md`.
 
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{

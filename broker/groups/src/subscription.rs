@@ -19,7 +19,8 @@ const NAMES_MAX: usize = 10_000;
 /// The maximum total length of their names, in bytes. It limits the memory for each member.
 const NAMES_BYTES_MAX: usize = 256 * 1_024;
 
-/// The maximum number of different patterns in one group. Each is matched against every topic when one is created.
+/// The maximum number of different patterns in one group. Each is matched against every topic when
+/// one is created.
 const PATTERNS_MAX: usize = 100;
 
 /// Checks the limits on the names of a subscription.
@@ -75,8 +76,8 @@ impl Groups {
         }
     }
 
-    /// Notes the sender of a member's heartbeat. If that may change the topics of the member's pattern, the pattern is matched
-    /// again before the heartbeat gets its response.
+    /// Notes the sender of a member's heartbeat. If that may change the topics of the member's
+    /// pattern, the pattern is matched again before the heartbeat gets its response.
     pub(crate) fn note_viewer(&mut self, beat: &Heartbeat, topics: &dyn Topics) {
         let Some(group) = self.groups.get_mut(beat.group.as_str()) else { return };
         let Some(member) = group.members.get_mut(beat.member.as_str()) else { return };
@@ -100,7 +101,8 @@ impl Groups {
         self.patterns.compilations()
     }
 
-    /// Updates the topics that match the subscriptions of a group. Returns whether they have changed.
+    /// Updates the topics that match the subscriptions of a group. Returns whether they have
+    /// changed.
     pub(crate) fn resolve(
         &mut self,
         name: &Name,

@@ -1,7 +1,8 @@
 //! The rights of a member, which decide the topics that its pattern may match.
 //!
-//! Each heartbeat names its viewer, and no record stores it. After a load, the pattern of a member matches only the topics of
-//! its target until its next heartbeat. So the load neither moves partitions nor adds a forbidden topic.
+//! Each heartbeat names its viewer, and no record stores it. After a load, the pattern of a member
+//! matches only the topics of its target until its next heartbeat. So the load neither moves
+//! partitions nor adds a forbidden topic.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::sync::Arc;
 pub enum Viewer {
     /// It may describe every topic.
     Unrestricted,
-    /// It may describe the topics that the ACLs allow for this user, the groups of its token, and this address.
+    /// It may describe the topics that the ACLs allow for this user, the groups of its token, and
+    /// this address.
     User { name: Arc<str>, token_groups: Arc<[String]>, address: IpAddr },
 }

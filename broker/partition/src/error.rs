@@ -138,13 +138,15 @@ pub enum PartitionError {
         log_start: Offset,
         high_watermark: Offset,
     },
-    /// Records of a tiered partition are deleted only after the controller has committed the new log start.
+    /// Records of a tiered partition are deleted only after the controller has committed the new
+    /// log start.
     #[error("{name}: the log start {log_start} is not committed yet; try again")]
     StartNotCommitted { name: String, epoch: LeaderEpoch, log_start: Offset },
     /// The replica's disk or folder is missing, or a failure left it unusable.
     #[error("{name}: offline: {reason}")]
     Offline { name: String, reason: String },
-    /// The disk does not finish a write, for which a change of role or a request would have to wait.
+    /// The disk does not finish a write, for which a change of role or a request would have to
+    /// wait.
     #[error("{name}: its disk does not respond; trying again")]
     DiskHangs { name: String },
     /// The replica is not created yet, because no log directory has space.
@@ -159,7 +161,8 @@ pub enum PartitionError {
         "topic {topic} is a read-only mirror: write to its source, or end the copying with `thalweg migrate promote {topic}`"
     )]
     ReadOnlyMirror { topic: TopicName },
-    /// No coordinator enlists a mirror, so this leader has missed the promotion, and another leader may have the transaction.
+    /// No coordinator enlists a mirror, so this leader has missed the promotion, and another leader
+    /// may have the transaction.
     #[error(
         "{name}: this leader does not know of the mirror's promotion yet; send the marker again"
     )]
@@ -192,7 +195,8 @@ pub enum PartitionError {
     /// The batch needs a step that its caller has not taken.
     #[error("{name}: the batch needs {needs}; nothing was written, send it again")]
     Unchecked { name: String, needs: &'static str },
-    /// The batch was written, but no other replica had to confirm it, and the disk may have blocked the write for long.
+    /// The batch was written, but no other replica had to confirm it, and the disk may have blocked
+    /// the write for long.
     #[error("{name}: written, but another broker may lead by now, and lack the records")]
     MaybeLost { name: String },
     /// The log could not be read.

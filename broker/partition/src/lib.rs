@@ -2,9 +2,9 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! Owns the decision when a record is committed ([`Replica`], pure), the log, and the thread that syncs logs.
-//! A partition has two short mutexes, `log` and `replica`, taken in this order and never held across an await;
-//! fetches, the flusher and timers never take `log`.
+//! Owns the decision when a record is committed ([`Replica`], pure), the log, and the thread that
+//! syncs logs. A partition has two short mutexes, `log` and `replica`, taken in this order and
+//! never held across an await; fetches, the flusher and timers never take `log`.
 //!
 //! ```text
 //!     40 41 42 43 44 | 45 46 47 48 | 49 50 51 52 | 53
@@ -12,8 +12,9 @@
 //!                                    ^ high watermark
 //! ```
 //!
-//! Invariants: log start <= last stable offset <= high watermark <= log end; consumers read only below the high watermark,
-//! and with `read_committed` only below the last stable offset; an append under an older leader epoch than the current one changes nothing.
+//! Invariants: log start <= last stable offset <= high watermark <= log end; consumers read only
+//! below the high watermark, and with `read_committed` only below the last stable offset; an append
+//! under an older leader epoch than the current one changes nothing.
 
 mod background;
 mod disk;

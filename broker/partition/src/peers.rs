@@ -1,5 +1,5 @@
-//! Messages that the replicas on this broker send: leaders send ISR proposals to the controller, followers send reports to
-//! their leaders.
+//! Messages that the replicas on this broker send: leaders send ISR proposals to the controller,
+//! followers send reports to their leaders.
 
 use std::fmt::Debug;
 
@@ -7,8 +7,8 @@ use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::state::isr::IsrProposal;
 
-/// Sends ISR proposals to the controller. A leader repeats a proposal until an image ends it. A later proposal for the same
-/// partition replaces an earlier one.
+/// Sends ISR proposals to the controller. A leader repeats a proposal until an image ends it. A
+/// later proposal for the same partition replaces an earlier one.
 pub trait IsrRequests: Debug + Send + Sync + 'static {
     /// Proposes another ISR for `partition`. Must not block: appends and fetches call it.
     fn propose(&self, partition: TopicPartition, proposal: IsrProposal);
@@ -16,8 +16,9 @@ pub trait IsrRequests: Debug + Send + Sync + 'static {
 
 /// Takes events of the followers on this broker that their leaders need before the next fetch.
 pub trait FollowerEvents: Debug + Send + Sync + 'static {
-    /// The replica of `partition` has synced up to `synced_end` in this leader epoch. Must not block: the flusher's threads
-    /// call it. A later call for the same partition replaces an earlier one.
+    /// The replica of `partition` has synced up to `synced_end` in this leader epoch. Must not
+    /// block: the flusher's threads call it. A later call for the same partition replaces an
+    /// earlier one.
     fn synced(&self, partition: TopicPartition, epoch: LeaderEpoch, synced_end: Offset);
 }
 

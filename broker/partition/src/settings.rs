@@ -9,11 +9,12 @@ use thalweg_storage::{CompactionOptions, LogOptions, RetentionLimits};
 
 use crate::state::high_watermark::Durability;
 
-/// The largest allowed ratio between decompressed and compressed size of a batch: far above that of real records, far below
-/// that of a decompression bomb.
+/// The largest allowed ratio between decompressed and compressed size of a batch: far above that of
+/// real records, far below that of a decompression bomb.
 const COMPRESSION_RATIO_MAX: usize = 1_000;
 
-/// Maximum number of bytes to which one batch may decompress, and so the memory that its validation may use.
+/// Maximum number of bytes to which one batch may decompress, and so the memory that its validation
+/// may use.
 const UNCOMPRESSED_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// A codec and its level.
@@ -41,7 +42,8 @@ pub struct Settings {
     pub log: LogOptions,
     /// When a replica counts as having a record.
     pub durability: Durability,
-    /// The longest time until a record of a `replicated` topic is synced. The flusher has a limit of its own.
+    /// The longest time until a record of a `replicated` topic is synced. The flusher has a limit
+    /// of its own.
     pub sync_within: Duration,
     /// The largest batch, in bytes.
     pub batch_bytes_max: usize,
@@ -55,7 +57,8 @@ pub struct Settings {
     pub timestamp_after_ms_max: i64,
     /// Whether each record must have a key: the topic is compacted.
     pub keys_required: bool,
-    /// The codec in which batches are stored, and its level; `None` if they stay as the producer compressed them.
+    /// The codec in which batches are stored, and its level; `None` if they stay as the producer
+    /// compressed them.
     pub codec: Option<Codec>,
     /// `None` unless the topic is tiered.
     pub tiering: Option<TierSettings>,
@@ -170,7 +173,8 @@ fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
         segment_ms: compaction
             .map_or(topic.segment_ms, |it| topic.segment_ms.min(it.lag_ms_half())),
         index_interval_bytes: topic.index_interval_bytes,
-        // As in Kafka, a batch is never larger than a segment. The limit of requests also bounds what it may decompress to.
+        // As in Kafka, a batch is never larger than a segment. The limit of requests also bounds
+        // what it may decompress to.
         batch_bytes_max: topic.max_message_bytes.min(topic.segment_bytes).min(frame_bytes_max),
         retention_ms: retention.ms,
         retention_bytes: retention.bytes,

@@ -1,4 +1,5 @@
-//! Tests two replicas of one partition step by step: the parts that locks and the log add to the pure replica.
+//! Tests two replicas of one partition step by step: the parts that locks and the log add to the
+//! pure replica.
 
 mod checkpoints;
 mod clock_defects;
@@ -88,7 +89,8 @@ fn records_are_committed_once_the_follower_has_synced() {
     assert_eq!(commit.try_recv(), Ok(Outcome::Committed));
 }
 
-/// Until then a replica that loses power lacks committed records, and the controller does not expect it.
+/// Until then a replica that loses power lacks committed records, and the controller does not
+/// expect it.
 #[test]
 fn log_is_synced_at_once_when_the_topic_becomes_synced() {
     let (leader, _) = pair(Durability::Replicated);
@@ -207,7 +209,8 @@ fn failed_checkpoint_leaves_the_high_watermark_in_the_log() {
     }
 }
 
-/// After the failed write, the checkpoint's row in memory was low enough, so the second attempt truncated without a write.
+/// After the failed write, the checkpoint's row in memory was low enough, so the second attempt
+/// truncated without a write.
 #[test]
 fn truncation_waits_until_the_high_watermark_is_lowered_on_disk() {
     let (leader, follower) = diverged(Durability::Replicated);
@@ -224,8 +227,8 @@ fn truncation_waits_until_the_high_watermark_is_lowered_on_disk() {
     assert_ne!(stored(), before);
 }
 
-/// This leader still has the records that the other one had deleted. The follower could copy one, miss its tombstone while it
-/// is away, and yet claim to lack none.
+/// This leader still has the records that the other one had deleted. The follower could copy one,
+/// miss its tombstone while it is away, and yet claim to lack none.
 #[test]
 fn copy_of_a_log_with_more_removed_tombstones_starts_over() {
     let (leader, follower) = (Node::new(1, Durability::Synced), Node::new(2, Durability::Synced));
@@ -255,8 +258,8 @@ fn sync_that_ended_before_a_truncation_counts_for_nothing() {
     assert_eq!(commit.try_recv(), Ok(Outcome::Committed));
 }
 
-/// Regression: the end of the removed replica's sync also removed the entry of its successor, whose records then counted as
-/// unsynced forever.
+/// Regression: the end of the removed replica's sync also removed the entry of its successor, whose
+/// records then counted as unsynced forever.
 #[test]
 fn sync_of_a_removed_replica_does_not_end_that_of_the_next() {
     let mut node = Node::new(1, Durability::Synced);
@@ -280,8 +283,8 @@ fn late_wakeup_answers_by_the_present_high_watermark() {
     follower.fetch(&leader);
     follower.lead(3, &[1, 2]);
     let mut commit = follower.append(1).unwrap().commit.expect("it is not synced");
-    // A thread had advanced the high watermark in an earlier epoch, but was suspended before it completed the waiting
-    // requests.
+    // A thread had advanced the high watermark in an earlier epoch, but was suspended before it
+    // completed the waiting requests.
     follower.partition.carry_out(vec![Effect::AdvanceHighWatermark { to: Offset::new(3) }]);
     assert!(commit.try_recv().is_err(), "acknowledged by an old high watermark");
 }
@@ -474,8 +477,9 @@ fn follower_below_log_start_starts_over_if_not_electable() {
     assert_eq!((follower.partition.reader().local_start(), follower.log_end()), (log_start, 3));
 }
 
-/// The former leader's uncommitted records lay below the new log start, where no histories are compared. It kept the state
-/// of their producer, and after the next election it mistook the retry of a lost record for a duplicate.
+/// The former leader's uncommitted records lay below the new log start, where no histories are
+/// compared. It kept the state of their producer, and after the next election it mistook the retry
+/// of a lost record for a duplicate.
 #[test]
 fn former_leader_forgets_uncommitted_records_below_log_start() {
     let (former, leader) = pair(Durability::Replicated);
@@ -495,7 +499,8 @@ fn former_leader_forgets_uncommitted_records_below_log_start() {
     former.append_by(other, 3, b"another").expect("it knows the leader's producers");
 }
 
-/// A new replica may copy the log after the batches of a producer are gone. Once it leads, producers continue as before.
+/// A new replica may copy the log after the batches of a producer are gone. Once it leads,
+/// producers continue as before.
 #[test]
 fn producers_discarded_by_the_leader_continue_on_a_follower() {
     let (one, two) = pair(Durability::Replicated);
@@ -536,7 +541,8 @@ fn leader_that_resigns_acknowledges_nothing() {
     assert_eq!(commit.try_recv(), Ok(Outcome::Unknown), "resigning commits nothing");
 }
 
-/// Checks that the replica refuses requests and roles, names the invariant, and tells no leader what it has.
+/// Checks that the replica refuses requests and roles, names the invariant, and tells no leader
+/// what it has.
 fn assert_offline(node: &Node, invariant: &str) {
     let role = node.partition.lead(&leadership(9, 0, &[1, 2]), node.now());
     for error in [node.append(9).unwrap_err(), read(node, 0).unwrap_err(), role.unwrap_err()] {

@@ -1,9 +1,11 @@
 //! The unfinished records of a share partition below its scanned end, and their order by key.
 //!
-//! Within a key, the finished records are always a prefix. So only the first unfinished record of a key has an entry, and a
-//! stuck key costs one entry, whatever waits behind it. Keys with the same hash merely wait for each other.
+//! Within a key, the finished records are always a prefix. So only the first unfinished record of a
+//! key has an entry, and a stuck key costs one entry, whatever waits behind it. Keys with the same
+//! hash merely wait for each other.
 //!
-//! A redriven record is the exception: its entry stands only for itself. The entries of its key take turns.
+//! A redriven record is the exception: its entry stands only for itself. The entries of its key
+//! take turns.
 //!
 //! A change of `share.ordering` applies from the first record after those that were delivered or
 //! changed by an operator. Switching the order off also frees the records that wait behind their
@@ -31,7 +33,8 @@ pub(crate) struct Backlog {
     log_start: Offset,
     /// The new entries of keys, whose times of delivery are not known here.
     successors: Vec<Offset>,
-    /// After key order is switched off, the keys whose records still wait, in the order of their turns.
+    /// After key order is switched off, the keys whose records still wait, in the order of their
+    /// turns.
     freeing: Option<VecDeque<u64>>,
 }
 
@@ -74,7 +77,8 @@ impl Backlog {
         self.keys = KeyLists::with_unlisted(waiting.min(others));
         for (offset, entry) in self.entries.by_offset() {
             if let Some(hash) = entry.head_of() {
-                // A lock or a cursor may outlive its record, and no rescan can read below the log start.
+                // A lock or a cursor may outlive its record, and no rescan can read below the log
+                // start.
                 let list_end = offset.next().max(self.log_start).min(self.end);
                 self.keys.begin(hash, *offset, Some(list_end));
             }
@@ -97,7 +101,8 @@ impl Backlog {
         &self.keys
     }
 
-    /// Takes the next record after `end`. Returns false if it needs an entry, and there are `entries_max` already.
+    /// Takes the next record after `end`. Returns false if it needs an entry, and there are
+    /// `entries_max` already.
     pub(crate) fn scan(
         &mut self,
         record: &RecordFacts,
@@ -105,7 +110,8 @@ impl Backlog {
         entries_max: usize,
         wall: TimestampMs,
     ) -> bool {
-        // A record joins the entry of its key even without key order, because that entry stands for it.
+        // A record joins the entry of its key even without key order, because that entry stands for
+        // it.
         if !record.hash.is_some_and(|hash| self.keys.join(hash, record.offset)) {
             if self.entries.weight() >= entries_max {
                 return false;
@@ -160,7 +166,8 @@ impl Backlog {
         std::mem::take(&mut self.successors)
     }
 
-    /// In each key with redriven records, leaves one entry available or locked: the locked entry, or else the lowest.
+    /// In each key with redriven records, leaves one entry available or locked: the locked entry,
+    /// or else the lowest.
     pub(crate) fn settle_turns(&mut self) {
         for hash in self.entries.take_unsettled() {
             let index = self.entries.index();
@@ -182,7 +189,8 @@ impl Backlog {
         self.entries.take_unsettled();
     }
 
-    /// The number of records that are known to wait for an entry, and whether further records may wait.
+    /// The number of records that are known to wait for an entry, and whether further records may
+    /// wait.
     pub(crate) fn blocked_by(&self, offset: Offset, entry: &Entry) -> (usize, bool) {
         let Some(hash) = entry.hash else { return (0, false) };
         let (listed, has_more) = self.keys.behind(hash);
@@ -197,7 +205,8 @@ impl Backlog {
         (redriven.count() + usize::from(self.keys.head(hash).is_some()) + listed, has_more)
     }
 
-    /// Without key order, gives waiting records entries of their own, until `wanted` records are available.
+    /// Without key order, gives waiting records entries of their own, until `wanted` records are
+    /// available.
     pub(crate) fn free_keys(&mut self, wanted: usize, entries_max: usize) {
         let mut freeing = self.freeing.take().unwrap_or_else(|| self.begin_freeing());
         let mut unknown = 0;
@@ -219,7 +228,8 @@ impl Backlog {
         self.entries.by_offset().values().filter_map(Entry::head_of).collect()
     }
 
-    /// Moves the hash of a key's entry to the key's next record. Returns false if a rescan must find that record first.
+    /// Moves the hash of a key's entry to the key's next record. Returns false if a rescan must
+    /// find that record first.
     fn free_next(&mut self, hash: u64) -> bool {
         let Some(head) = self.keys.head(hash) else { return true };
         if self.entries.index().cursors.contains(&head) || self.advance(hash) == Next::Unknown {
@@ -238,8 +248,8 @@ impl Backlog {
         });
     }
 
-    /// The indexes of the records in a batch that workers get soonest, up to about `bytes_max`: first those with entries, then
-    /// the next record of each key, and so on.
+    /// The indexes of the records in a batch that workers get soonest, up to about `bytes_max`:
+    /// first those with entries, then the next record of each key, and so on.
     pub(crate) fn next_records(&self, batch: &DecodedBatch, bytes_max: usize) -> Vec<usize> {
         let mut waiting = HashMap::<u64, usize>::new();
         let mut ranked = Vec::new();
@@ -267,7 +277,8 @@ impl Backlog {
         indexes
     }
 
-    /// Applies a rescan. Cursors advance before any list is cut, so that a key advances even if the lists are full.
+    /// Applies a rescan. Cursors advance before any list is cut, so that a key advances even if the
+    /// lists are full.
     pub(crate) fn rescanned(&mut self, chunk: &Chunk) {
         let last = chunk.range.end.min(self.end);
         let extended =
@@ -284,7 +295,8 @@ impl Backlog {
         self.forget(chunk.range.start, chunk.range.end, |offset| !chunk.has_record(offset));
     }
 
-    /// Finishes the records that retention has deleted. Returns the number of unfinished offsets among them.
+    /// Finishes the records that retention has deleted. Returns the number of unfinished offsets
+    /// among them.
     pub(crate) fn forget_below(&mut self, log_start: Offset) -> u64 {
         let mut lost = 0;
         if log_start > self.log_start {
@@ -310,7 +322,8 @@ impl Backlog {
         index.available.first().into_iter().chain(index.suspects.first()).min().copied()
     }
 
-    /// Finishes the removed records in a range, except those that a worker has or that need a letter. Returns their number.
+    /// Finishes the removed records in a range, except those that a worker has or that need a
+    /// letter. Returns their number.
     fn forget(&mut self, mut from: Offset, to: Offset, is_removed: impl Fn(Offset) -> bool) -> u64 {
         let mut count = 0;
         while let Some((offset, entry)) = self.entries.first_in(from..to.max(from)) {

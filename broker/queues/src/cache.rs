@@ -1,5 +1,5 @@
-//! The decoded batches of one share partition. A full cache first keeps only the next records of each batch, and then
-//! evicts the least recently used batches.
+//! The decoded batches of one share partition. A full cache first keeps only the next records of
+//! each batch, and then evicts the least recently used batches.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,9 +44,11 @@ impl BatchCache {
         batch.index_of(offset).map(|_| batch.leader_epoch())
     }
 
-    /// Drops the batches below the backlog. Frees more than necessary, so that the next insertions need no sorting.
+    /// Drops the batches below the backlog. Frees more than necessary, so that the next insertions
+    /// need no sorting.
     ///
-    /// The batch that is being `scanned` stays in memory anyway, so it stays here and does not count.
+    /// The batch that is being `scanned` stays in memory anyway, so it stays here and does not
+    /// count.
     pub(crate) fn trim(
         &mut self,
         backlog: &Backlog,

@@ -10,7 +10,8 @@ use thalweg_protocol::batch::{
 };
 use thalweg_protocol::{AbortedTransaction, DELIVER_AT_HEADER, LeaderEpoch, Offset, TimestampMs};
 
-/// The decoded size from which a chunk takes no further batch. A read of compressed batches may hold a thousand times its size.
+/// The decoded size from which a chunk takes no further batch. A read of compressed batches may
+/// hold a thousand times its size.
 const DECODED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// All records that a worker may get in a range of offsets.
@@ -56,8 +57,9 @@ impl RecordFacts {
 }
 
 impl Chunk {
-    /// Decodes the batches that a read from the offset `from` has returned. The chunk ends before a batch that cannot be
-    /// decoded within `uncompressed_bytes_max`, and that is an error only for the first batch.
+    /// Decodes the batches that a read from the offset `from` has returned. The chunk ends before a
+    /// batch that cannot be decoded within `uncompressed_bytes_max`, and that is an error only for
+    /// the first batch.
     pub fn decode(
         from: Offset,
         batches: Bytes,
@@ -173,7 +175,8 @@ impl DecodedBatch {
         &self.encoded[start..self.records[index].end]
     }
 
-    /// Appends a batch with the records that have these ascending indexes. A whole batch stays as it is stored.
+    /// Appends a batch with the records that have these ascending indexes. A whole batch stays as
+    /// it is stored.
     pub(crate) fn write(&self, indexes: &[usize], target: &mut Vec<u8>) {
         if indexes.len() == self.records.len() && !self.stored.is_empty() {
             target.extend_from_slice(&self.stored);

@@ -21,7 +21,8 @@ pub struct QueueContext<'a> {
     pub settings: &'a GroupSettings,
     /// The latest time at which these settings are known to have been current.
     pub settings_confirmed: Option<Monotonic>,
-    /// Whether the cluster has metadata version 6, so that every leader reads summaries and the flags of entries.
+    /// Whether the cluster has metadata version 6, so that every leader reads summaries and the
+    /// flags of entries.
     pub has_summaries: bool,
     pub limits: Limits,
     pub logs: &'a dyn Logs,
@@ -32,7 +33,8 @@ pub trait Logs {
     /// Fails unless this broker leads the partition.
     fn facts(&self, at: TopicPartition) -> Result<LogFacts, ApiError>;
 
-    /// The end of the largest epoch that is not above `epoch`; `None` if the log has never had a record.
+    /// The end of the largest epoch that is not above `epoch`; `None` if the log has never had a
+    /// record.
     fn epoch_end(&self, at: TopicPartition, epoch: LeaderEpoch) -> Option<Offset>;
 
     /// The leader epoch of the record at an offset; `None` below the local start.

@@ -38,7 +38,8 @@ impl Room {
         self.is_empty
     }
 
-    /// Takes room for a record, unless it does not fit. A record that `is_alone` fits only as the only record.
+    /// Takes room for a record, unless it does not fit. A record that `is_alone` fits only as the
+    /// only record.
     pub(crate) const fn take(&mut self, bytes: usize, is_alone: bool) -> bool {
         if !self.is_empty && (is_alone || bytes > self.bytes) {
             return false;

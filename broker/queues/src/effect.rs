@@ -1,4 +1,5 @@
-//! The work that a queue leaves to its driver. Each effect but a response must get exactly one result.
+//! The work that a queue leaves to its driver. Each effect but a response must get exactly one
+//! result.
 
 use thalweg_groups::QueueCall;
 use thalweg_protocol::native::ApiError;
@@ -31,8 +32,10 @@ pub enum Effect {
     Call(QueueCall),
     /// See [`Queue::on_read`](crate::Queue::on_read).
     Read(ShareId, Read),
-    /// Finds the first record with this time or a later one; see [`Queue::on_found`](crate::Queue::on_found).
+    /// Finds the first record with this time or a later one; see
+    /// [`Queue::on_found`](crate::Queue::on_found).
     Find(ShareId, TimestampMs),
-    /// Appends letters to this topic, and waits for their commit; see [`Queue::on_letters`](crate::Queue::on_letters).
+    /// Appends letters to this topic, and waits for their commit; see
+    /// [`Queue::on_letters`](crate::Queue::on_letters).
     AppendLetters(ShareId, TopicName, Vec<Letter>),
 }

@@ -40,7 +40,8 @@ pub(crate) struct Entry {
     pub(crate) redriven_after: Option<u16>,
     /// Whether an operator has overridden its time of delivery.
     pub(crate) is_hastened: bool,
-    /// Whether its next attempt is the last, and the previous attempt may have crashed a worker. Not saved.
+    /// Whether its next attempt is the last, and the previous attempt may have crashed a worker.
+    /// Not saved.
     pub(crate) is_suspect: bool,
     /// The time at which the record became due. Not saved.
     pub(crate) since: TimestampMs,
@@ -114,12 +115,14 @@ impl Entry {
         }
     }
 
-    /// The hash of its key, if the entry also stands for all later records of the key below `end`. A redriven record does not.
+    /// The hash of its key, if the entry also stands for all later records of the key below `end`.
+    /// A redriven record does not.
     pub(crate) fn head_of(&self) -> Option<u64> {
         self.hash.filter(|_| self.redriven_after.is_none())
     }
 
-    /// The number of further attempts that a limit of `attempts_max` allows; `None` if there is no limit.
+    /// The number of further attempts that a limit of `attempts_max` allows; `None` if there is no
+    /// limit.
     pub(crate) fn attempts_left(&self, attempts_max: u16) -> Option<u16> {
         let limit = self.redriven_after.unwrap_or(0).saturating_add(attempts_max).min(ATTEMPTS_MAX);
         (attempts_max > 0).then(|| limit.saturating_sub(self.attempts))
@@ -147,7 +150,8 @@ pub(crate) struct Entries {
     index: Index,
     /// The offsets whose entries have changed or gone since the last save.
     changed: BTreeSet<Offset>,
-    /// The keys with redriven records in which an entry has changed, so that another entry may have the turn.
+    /// The keys with redriven records in which an entry has changed, so that another entry may have
+    /// the turn.
     unsettled: BTreeSet<u64>,
 }
 
@@ -233,7 +237,8 @@ impl Entries {
         std::mem::take(&mut self.unsettled)
     }
 
-    /// The number of entries that counts towards their limit. A redriven entry counts twice, because it is larger in a save.
+    /// The number of entries that counts towards their limit. A redriven entry counts twice,
+    /// because it is larger in a save.
     pub(crate) fn weight(&self) -> usize {
         self.by_offset.len() + self.index.redriven
     }

@@ -1,8 +1,9 @@
 //! Finds the part of a scan that still holds at another leader.
 //!
-//! An unclean election or a lost disk may replace records that were scanned, even by records of an earlier epoch that another
-//! election had lost. One leader writes all records of an epoch. So two logs are equal up to the last offset at which both have
-//! the same epoch. Below the local start, only the batches in the store tell their epochs.
+//! An unclean election or a lost disk may replace records that were scanned, even by records of an
+//! earlier epoch that another election had lost. One leader writes all records of an epoch. So two
+//! logs are equal up to the last offset at which both have the same epoch. Below the local start,
+//! only the batches in the store tell their epochs.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_groups::{Basis, Opened, ScannedEpoch};
@@ -19,7 +20,8 @@ pub(crate) struct Scanned<'a> {
     end: Offset,
     /// No scanned record has a later epoch; -1 if nothing is known.
     epoch: LeaderEpoch,
-    /// The newest first. Records below the oldest were deleted or in the store, where they never change.
+    /// The newest first. Records below the oldest were deleted or in the store, where they never
+    /// change.
     epochs: &'a [ScannedEpoch],
 }
 

@@ -1,4 +1,5 @@
-//! The state of a share partition for a backup or a standby: one snapshot without locks and leader epochs.
+//! The state of a share partition for a backup or a standby: one snapshot without locks and leader
+//! epochs.
 //!
 //! ```text
 //!     version u16 | scanned end | waiting records u64 | the entries of a save
@@ -40,7 +41,8 @@ pub fn export_saves(saves: &[Save]) -> Result<Bytes, DecodeError> {
     Ok(writer.into_bytes())
 }
 
-/// The first save of a queue that continues from an export. The log has the exported records only below `end_max`.
+/// The first save of a queue that continues from an export. The log has the exported records only
+/// below `end_max`.
 pub fn import_save(exported: &Bytes, end_max: Offset) -> Result<Save, DecodeError> {
     let mut reader = Reader::new(exported.clone());
     let version = reader.u16("export.version")?;

@@ -1,4 +1,5 @@
-//! The memory of a share partition about finished records: recent deaths, and the letters that were redriven.
+//! The memory of a share partition about finished records: recent deaths, and the letters that were
+//! redriven.
 //!
 //! Both lists are bounded. The history knows where it has forgotten something, so that a missing
 //! event is never taken for a proof.
@@ -129,7 +130,8 @@ impl LetterRange {
 }
 
 impl History {
-    /// The history of a queue without a save. A reset or a deletion may have removed an earlier history.
+    /// The history of a queue without a save. A reset or a deletion may have removed an earlier
+    /// history.
     pub(crate) fn beginning_at(start: Offset, time: TimestampMs) -> Self {
         let mut history = Self::default();
         history.forgotten.add_deaths_below(start);

@@ -1,7 +1,8 @@
-//! The offsets that wait behind the entry of each key. They are only a cache: a rescan finds them again.
+//! The offsets that wait behind the entry of each key. They are only a cache: a rescan finds them
+//! again.
 //!
-//! A key's list holds all its waiting records below its *list end*. A list is *complete* if that is the scanned end of the
-//! share partition, and the scan then advances both.
+//! A key's list holds all its waiting records below its *list end*. A list is *complete* if that is
+//! the scanned end of the share partition, and the scan then advances both.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -127,8 +128,8 @@ impl KeyLists {
         }
     }
 
-    /// Extends the lists that end in `range` to its end, from all `records` in the range. With `completes`, that is the
-    /// scanned end. Returns the offsets of the entries of these lists.
+    /// Extends the lists that end in `range` to its end, from all `records` in the range. With
+    /// `completes`, that is the scanned end. Returns the offsets of the entries of these lists.
     pub(crate) fn extend<'a>(
         &mut self,
         range: RangeInclusive<Offset>,
@@ -161,8 +162,8 @@ impl KeyLists {
         heads
     }
 
-    /// Removes the offsets below the log start, and returns their number. The unlisted records count as evenly spread up to
-    /// the scanned `end`.
+    /// Removes the offsets below the log start, and returns their number. The unlisted records
+    /// count as evenly spread up to the scanned `end`.
     pub(crate) fn remove_below(&mut self, log_start: Offset, end: Offset) -> u64 {
         let before = self.waiting();
         if let Some(&(from, _)) = self.incomplete.first() {
@@ -179,7 +180,8 @@ impl KeyLists {
         before - self.waiting()
     }
 
-    /// If the lists have more than `max` offsets, the longest lists lose their second halves until a quarter is free.
+    /// If the lists have more than `max` offsets, the longest lists lose their second halves until
+    /// a quarter is free.
     pub(crate) fn cut(&mut self, max: usize) {
         if self.listed <= max {
             return;

@@ -44,9 +44,10 @@ encode_struct! {
 }
 
 impl Letters {
-    /// One batch for each letter. A letter above the topic's `batch_bytes_max` is compressed, but may stay above that limit:
-    /// its record has met the limits of another topic. Only a letter above `frame_bytes_max`, which no client could read, loses
-    /// its value, and then all of its record.
+    /// One batch for each letter. A letter above the topic's `batch_bytes_max` is compressed, but
+    /// may stay above that limit: its record has met the limits of another topic. Only a letter
+    /// above `frame_bytes_max`, which no client could read, loses its value, and then all of its
+    /// record.
     pub fn batches(
         &self,
         now: TimestampMs,

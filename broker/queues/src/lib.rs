@@ -1,18 +1,20 @@
-//! One queue in the partitions that a broker leads, as a pure state machine: [`Queue`] gets requests, records and the time,
-//! and returns responses, reads, saves and dead letters.
+//! One queue in the partitions that a broker leads, as a pure state machine: [`Queue`] gets
+//! requests, records and the time, and returns responses, reads, saves and dead letters.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! Does not read a clock, send or store anything. The group's shard, in `thalweg-groups`, stores the saves.
+//! Does not read a clock, send or store anything. The group's shard, in `thalweg-groups`, stores
+//! the saves.
 //!
 //! ```text
 //!     finished | finished records, and entries for the others | not scanned
 //!              ^ start offset                                 ^ end
 //! ```
 //!
-//! Invariants: a record below `end` is finished unless an entry stands for it; with key order, only the first unfinished
-//! record of a key has an entry, apart from redriven records, and a key has at most one lock; a response waits for the save of its acknowledgements, locks and renewals; a dead letter is
-//! committed before its record is finished.
+//! Invariants: a record below `end` is finished unless an entry stands for it; with key order, only
+//! the first unfinished record of a key has an entry, apart from redriven records, and a key has at
+//! most one lock; a response waits for the save of its acknowledgements, locks and renewals; a dead
+//! letter is committed before its record is finished.
 
 mod backlog;
 mod cache;

@@ -1,4 +1,5 @@
-//! The memory that all share partitions of a broker draw from. A share partition takes only what it needs.
+//! The memory that all share partitions of a broker draw from. A share partition takes only what it
+//! needs.
 //!
 //! They have about 256 MiB, besides the records of waiting responses and one batch for each
 //! partition with fetches. Beyond that, records are read again from the log. Each partition may

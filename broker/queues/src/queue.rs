@@ -1,8 +1,9 @@
-//! One queue on one broker: its requests, its share partitions, and the one call to its shard that is in flight.
+//! One queue on one broker: its requests, its share partitions, and the one call to its shard that
+//! is in flight.
 //!
-//! The driver passes any number of events, and then calls [`Queue::step`]. `calls` opens and saves the share partitions;
-//! `fetches` serves the waiting fetches; `unsent` returns the records that no worker will see; `commands` runs the commands of
-//! operators.
+//! The driver passes any number of events, and then calls [`Queue::step`]. `calls` opens and saves
+//! the share partitions; `fetches` serves the waiting fetches; `unsent` returns the records that no
+//! worker will see; `commands` runs the commands of operators.
 //!
 //! ```text
 //! Closed   -> Opening:   a request or a wake-up needs the partition, and a call goes to the shard
@@ -53,7 +54,8 @@ pub struct Queue {
     shares: u64,
     random: fastrand::Rng,
     memory: Arc<Memory>,
-    /// The time until which the fetches of members end at once, because another leader has a backlog.
+    /// The time until which the fetches of members end at once, because another leader has a
+    /// backlog.
     hurries_until: Monotonic,
     /// The events of share partitions that are gone.
     tally: Tally,
@@ -67,8 +69,9 @@ struct Tracked {
     id: ShareId,
     stage: Stage,
     fetches: Fetches,
-    /// Whether a fetch has named the partition, or got records from it, since the last step. The share partition then opens
-    /// and reads ahead although no fetch waits. Otherwise it would starve while other partitions serve each fetch at once.
+    /// Whether a fetch has named the partition, or got records from it, since the last step. The
+    /// share partition then opens and reads ahead although no fetch waits. Otherwise it would
+    /// starve while other partitions serve each fetch at once.
     expects_fetch: bool,
     /// Whether the latest request may add the topic to the queue.
     may_add_topic: bool,
@@ -77,7 +80,8 @@ struct Tracked {
     may_begin: bool,
     /// Whether the coordinator has found work that needs no worker.
     is_woken: bool,
-    /// The acknowledgements that wait for the open, and the commands that wait for reads, each with its index in its request.
+    /// The acknowledgements that wait for the open, and the commands that wait for reads, each with
+    /// its index in its request.
     deferred: Vec<(RequestId, usize)>,
     used: Monotonic,
     /// The time of its last step in a call.
@@ -104,8 +108,8 @@ enum Stage {
     Open(Box<SharePartition>),
 }
 
-/// The search for the offset at which the scan continues: by time for a new queue, or backwards in the store for records that
-/// an unclean election has replaced.
+/// The search for the offset at which the scan continues: by time for a new queue, or backwards in
+/// the store for records that an unclean election has replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Location {
     Unknown,
@@ -204,7 +208,8 @@ impl Queue {
         self.begin_fetch(id, context);
     }
 
-    /// Opens these partitions without a worker, so that locks expire, letters are written, and the figures are true.
+    /// Opens these partitions without a worker, so that locks expire, letters are written, and the
+    /// figures are true.
     pub fn wake(&mut self, partitions: &[TopicPartition], context: &QueueContext<'_>) {
         for at in partitions {
             if self.track(*at, context).is_ok()
@@ -280,8 +285,9 @@ impl Queue {
         }
     }
 
-    /// Acts on the events so far and on the time. Call it also when a log or the metadata has changed, and at the time of
-    /// [`next_step`](Self::next_step). After a violation, the queue must be dropped together with its effects.
+    /// Acts on the events so far and on the time. Call it also when a log or the metadata has
+    /// changed, and at the time of [`next_step`](Self::next_step). After a violation, the queue
+    /// must be dropped together with its effects.
     pub fn step(&mut self, context: &QueueContext<'_>) -> Result<Vec<Effect>, Violation> {
         self.take_back_stale_deliveries(context);
         self.remove_orphans();
@@ -358,7 +364,8 @@ impl Queue {
         Ok(())
     }
 
-    /// Applies one acknowledgement of a request, or defers it until its share partition is open. A command is always deferred.
+    /// Applies one acknowledgement of a request, or defers it until its share partition is open. A
+    /// command is always deferred.
     fn acknowledge(&mut self, id: RequestId, index: usize, context: &QueueContext<'_>) {
         let Some(at) = self.requests.get(id).map(|it| it.acknowledgements[index].0) else { return };
         let used = self.track(at, context);
@@ -422,7 +429,8 @@ impl Queue {
         self.run_commands(at, context);
     }
 
-    /// Drops the state of a share partition, which is opened again from `reopens` on. Its acknowledgements stay unconfirmed.
+    /// Drops the state of a share partition, which is opened again from `reopens` on. Its
+    /// acknowledgements stay unconfirmed.
     fn close(&mut self, at: TopicPartition, reopens: Monotonic) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
         self.shares += 1;

@@ -56,7 +56,8 @@ impl ReadAhead {
         self.bytes -= self.batches.pop_front().map_or(0, |batch| batch.memory_bytes);
     }
 
-    /// Drops the last batches beyond `bytes_max`. The first batch stays while it is wanted, so that the scan advances.
+    /// Drops the last batches beyond `bytes_max`. The first batch stays while it is wanted, so that
+    /// the scan advances.
     pub(crate) fn trim(&mut self, bytes_max: usize, is_wanted: bool, now: Monotonic) {
         if is_wanted {
             self.wanted = now;

@@ -1,4 +1,5 @@
-//! The one request of workers, *acknowledge and acquire*, and its response, independent of the wire protocol.
+//! The one request of workers, *acknowledge and acquire*, and its response, independent of the wire
+//! protocol.
 //!
 //! The commands of operators take the way of acknowledgements.
 
@@ -42,9 +43,11 @@ pub struct Fetch {
     pub wait: Duration,
     /// Otherwise the fetch only reports that it could acquire a record.
     pub acquires: bool,
-    /// Whether a topic that is new to the queue becomes one of its topics. Otherwise its partitions fail.
+    /// Whether a topic that is new to the queue becomes one of its topics. Otherwise its partitions
+    /// fail.
     pub may_add_topics: bool,
-    /// Whether other jobs may run in the worker's process, so that it gets no record that is suspected of a crash.
+    /// Whether other jobs may run in the worker's process, so that it gets no record that is
+    /// suspected of a crash.
     pub shares_process: bool,
 }
 
@@ -112,13 +115,15 @@ pub struct Response {
     pub acknowledged: Vec<Result<(), QueueError>>,
     /// The partitions of the fetch that have records or an error.
     pub partitions: Vec<(TopicPartition, Result<Delivery, QueueError>)>,
-    /// The remaining time of the acquired and the renewed locks; without any, the duration of a new lock.
+    /// The remaining time of the acquired and the renewed locks; without any, the duration of a new
+    /// lock.
     pub lock: Duration,
     /// Whether a fetch that does not acquire has found a record.
     pub is_ready: bool,
     /// Whether a record waits for a worker that runs nothing else.
     pub needs_idle_worker: bool,
-    /// The results of the commands, in their order. They count only if all of `acknowledged` has succeeded.
+    /// The results of the commands, in their order. They count only if all of `acknowledged` has
+    /// succeeded.
     pub reports: Vec<Report>,
 }
 

@@ -1,7 +1,7 @@
 //! The requests of a queue that have no response yet.
 //!
-//! A request first *fetches*: it waits for records. Its response then waits for all its *parts*: acknowledgements whose share
-//! partition is still opening, and tickets.
+//! A request first *fetches*: it waits for records. Its response then waits for all its *parts*:
+//! acknowledgements whose share partition is still opening, and tickets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -51,7 +51,8 @@ pub(crate) struct Requests {
     pub(crate) fetching: BTreeSet<RequestId>,
     /// Those among them that acquire.
     pub(crate) acquiring: BTreeSet<RequestId>,
-    /// The fetching requests that may end before their time: brief fetches, and fetches of members with locks.
+    /// The fetching requests that may end before their time: brief fetches, and fetches of members
+    /// with locks.
     pub(crate) impatient: BTreeSet<RequestId>,
     /// The ends of the waits, and the deadlines.
     timers: BTreeSet<(Monotonic, RequestId)>,
@@ -103,7 +104,8 @@ impl Pending {
         self.expires = Some(self.expires.map_or(expires, |other| other.min(expires)));
     }
 
-    /// Reports the errors of partitions soon, as a fetch of a consumer does. The partitions must be sorted.
+    /// Reports the errors of partitions soon, as a fetch of a consumer does. The partitions must be
+    /// sorted.
     pub(crate) fn fail_partitions(&mut self, failed: Vec<(TopicPartition, QueueError)>) {
         if let Some(fetch) = &mut self.fetch {
             fetch.partitions.retain(|at| failed.binary_search_by_key(at, |it| it.0).is_err());
@@ -148,7 +150,8 @@ impl Requests {
         Some(pending)
     }
 
-    /// The first fetching request from `from` on. With `acquires`, idle workers are skipped without a look at each.
+    /// The first fetching request from `from` on. With `acquires`, idle workers are skipped without
+    /// a look at each.
     pub(crate) fn next_fetch(&self, from: RequestId, acquires: bool) -> Option<RequestId> {
         let ids = if acquires { &self.acquiring } else { &self.fetching };
         ids.range(from..).next().copied()

@@ -1,4 +1,5 @@
-//! Makes the saves of one share partition: a snapshot, then deltas until a new snapshot is cheaper to read.
+//! Makes the saves of one share partition: a snapshot, then deltas until a new snapshot is cheaper
+//! to read.
 
 use std::time::Duration;
 
@@ -31,7 +32,8 @@ pub(crate) struct Saver {
     basis: Basis,
     /// The slot and the scanned end of the newest save; `None` before the first save.
     newest: Option<(u8, Offset)>,
-    /// The leader epoch of the record before the scanned end of the newest save, if the log had that record.
+    /// The leader epoch of the record before the scanned end of the newest save, if the log had
+    /// that record.
     end_epoch: Option<LeaderEpoch>,
     snapshot_bytes: usize,
     deltas_bytes: usize,
@@ -97,7 +99,8 @@ impl Saver {
             leader_epoch: share.leader_epoch,
             slot,
             start,
-            // If that record is deleted, this leader's epoch still shows where a later leader has replaced the log.
+            // If that record is deleted, this leader's epoch still shows where a later leader has
+            // replaced the log.
             end_epoch: end_epoch.unwrap_or(share.leader_epoch),
             epochs,
             lock_ms: u32::try_from(lock.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX),

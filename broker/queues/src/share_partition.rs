@@ -1,8 +1,10 @@
-//! The state of a queue in one partition, from an open until a save is refused or the leadership ends.
+//! The state of a queue in one partition, from an open until a save is refused or the leadership
+//! ends.
 //!
-//! Changes apply in memory at once. Their responses wait as [`Ticket`]s for the save that stores them, so a deposed leader
-//! grants nothing, and every attempt is counted. `locks` acquires and acknowledges; `reads` scans, rescans and makes letters;
-//! `commands` serves operators; `figures` tells the coordinator what holds up the records.
+//! Changes apply in memory at once. Their responses wait as [`Ticket`]s for the save that stores
+//! them, so a deposed leader grants nothing, and every attempt is counted. `locks` acquires and
+//! acknowledges; `reads` scans, rescans and makes letters; `commands` serves operators; `figures`
+//! tells the coordinator what holds up the records.
 
 mod commands;
 mod figures;
@@ -40,8 +42,8 @@ use crate::tally::Tally;
 /// A smaller step of the wall clock prolongs the back-offs.
 const CLOCK_STEP_MS_MIN: i64 = 1_000;
 
-/// The time within which changes without a waiting response are saved. A later request compares the state with the shard,
-/// and so notices a reset.
+/// The time within which changes without a waiting response are saved. A later request compares the
+/// state with the shard, and so notices a reset.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -68,8 +70,8 @@ pub(crate) struct SharePartition {
     reading: Option<(Purpose, Read)>,
     /// The last failed read, and the time of the next read.
     read_failure: Option<(ApiError, Monotonic)>,
-    /// The time of the next read from the store, if the last such read has missed or failed. Records on the disk are then
-    /// served first.
+    /// The time of the next read from the store, if the last such read has missed or failed.
+    /// Records on the disk are then served first.
     store_resumes: Option<Monotonic>,
     /// The time since which all reads from the store have missed or failed.
     store_late_since: Option<Monotonic>,
@@ -130,7 +132,8 @@ pub(crate) struct Ticket {
 
 #[derive(Debug)]
 pub(crate) enum Part {
-    /// The acknowledgement with this index, and the offsets and attempts of the locks that it renews.
+    /// The acknowledgement with this index, and the offsets and attempts of the locks that it
+    /// renews.
     Acknowledged(usize, Vec<(Offset, u16)>),
     Acquired(Delivery),
 }
@@ -142,8 +145,8 @@ struct InFlight {
     term: LockTerm,
 }
 
-/// The time of the locks in a save. It runs from the moment at which the save is first sent, because the next leader may count
-/// from the moment at which it is stored.
+/// The time of the locks in a save. It runs from the moment at which the save is first sent,
+/// because the next leader may count from the moment at which it is stored.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LockTerm {
     sent: Monotonic,
@@ -247,7 +250,8 @@ impl SharePartition {
         self.look_ahead(context);
     }
 
-    /// After a change of the order or the isolation, scans the records again that no worker has got.
+    /// After a change of the order or the isolation, scans the records again that no worker has
+    /// got.
     fn follow_settings(&mut self, context: &QueueContext<'_>) {
         let scan = ScanState::of(self.scan.touched_end, context.settings);
         if std::mem::replace(&mut self.scan, scan) == scan {
@@ -257,7 +261,8 @@ impl SharePartition {
         self.cache = BatchCache::default();
         self.ahead = ReadAhead::NONE;
         self.has_news = true;
-        // The read in flight may begin beyond the new end, so it must extend neither the scan nor a list.
+        // The read in flight may begin beyond the new end, so it must extend neither the scan nor a
+        // list.
         if let Some((purpose, _)) = &mut self.reading {
             *purpose = Purpose::Probe;
         }
@@ -278,7 +283,8 @@ impl SharePartition {
         }
     }
 
-    /// Delays the new entries of keys whose time has not come, and gives each key's turn to one entry.
+    /// Delays the new entries of keys whose time has not come, and gives each key's turn to one
+    /// entry.
     fn settle(&mut self, context: &QueueContext<'_>) {
         for offset in self.backlog.take_successors() {
             let due = self.cache.find(offset).map(|(batch, index)| batch.records[index].due);
@@ -293,7 +299,8 @@ impl SharePartition {
         self.backlog.settle_turns();
     }
 
-    /// Notes that a worker or an operator has dealt with a record, so that no change of the settings scans it again.
+    /// Notes that a worker or an operator has dealt with a record, so that no change of the
+    /// settings scans it again.
     fn touch(&mut self, offset: Offset) {
         self.scan.touched_end = self.scan.touched_end.max(offset.next());
     }
@@ -324,7 +331,8 @@ impl SharePartition {
             && !self.has_changes()
     }
 
-    /// Whether a fetch without a wait could still get a record from a read, or from a reset that is not noticed yet.
+    /// Whether a fetch without a wait could still get a record from a read, or from a reset that is
+    /// not noticed yet.
     pub(crate) fn is_busy(&self, now: Monotonic) -> bool {
         self.reading.is_some() || self.is_stale(now)
     }
@@ -398,7 +406,8 @@ impl SharePartition {
         (std::mem::take(&mut self.unsaved), term)
     }
 
-    /// Removes the tickets for which nobody waits any more, and undoes their locks and renewals. Returns their requests.
+    /// Removes the tickets for which nobody waits any more, and undoes their locks and renewals.
+    /// Returns their requests.
     pub(crate) fn withdraw_tickets(&mut self, is_void: impl Fn(&Ticket) -> bool) -> Vec<RequestId> {
         let in_flight = self.in_flight.iter_mut().map(|it| &mut it.tickets);
         let mut void = Vec::new();

@@ -33,7 +33,8 @@ const IS_REDRIVEN: u8 = 0x40;
 const IS_HASTENED: u8 = 0x20;
 const HAS_MEMBER: u8 = 0x10;
 
-/// The settings with which the records were scanned, and the part of the scan that other settings cannot undo.
+/// The settings with which the records were scanned, and the part of the scan that other settings
+/// cannot undo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ScanState {
     /// No record from this offset on was ever acquired, or changed by an operator.
@@ -98,8 +99,8 @@ pub(crate) fn put_entry(
         Some(Holder::Member(member)) => Some(Holder::hash_of(member)),
         Some(Holder::Former(hash)) => Some(*hash),
     };
-    // Kafka's clients do not acknowledge at the next leader. Only key order and the limit of attempts make their locks worth
-    // waiting for.
+    // Kafka's clients do not acknowledge at the next leader. Only key order and the limit of
+    // attempts make their locks worth waiting for.
     let is_worthless = member.is_some()
         && entry.hash.is_none()
         && entry.attempts_left(format.attempts_max) != Some(0);
@@ -128,7 +129,8 @@ pub(crate) fn put_entry(
 }
 
 impl Stored {
-    /// Applies the entries of the next save, which has the start offset `start`. Its locks last until `expires`.
+    /// Applies the entries of the next save, which has the start offset `start`. Its locks last
+    /// until `expires`.
     pub(crate) fn replay(
         &mut self,
         start: Offset,

@@ -1,4 +1,5 @@
-//! The metadata and the rules of a data contract: how they are inherited, merged and compared. Only clients execute them.
+//! The metadata and the rules of a data contract: how they are inherited, merged and compared. Only
+//! clients execute them.
 
 use std::collections::BTreeSet;
 
@@ -51,7 +52,8 @@ pub(crate) fn check_rules(rules: Option<&Object>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Gives a new schema the metadata and rules that it inherits from `previous` and from the settings.
+/// Gives a new schema the metadata and rules that it inherits from `previous` and from the
+/// settings.
 pub(crate) fn complete(content: &mut Content, previous: Option<&Version>, config: &Config) {
     let previous = previous.map(|version| &version.schema.content);
     let metadata = content.metadata.take().or_else(|| previous?.metadata.clone());
@@ -137,7 +139,8 @@ pub(crate) fn matcher(content: &Content, likeness: Likeness) -> impl Fn(&Version
     }
 }
 
-/// A contract without the fields that have their defaults, which one client writes and another leaves out.
+/// A contract without the fields that have their defaults, which one client writes and another
+/// leaves out.
 struct Essence {
     number: Option<Value>,
     metadata: Object,

@@ -57,13 +57,14 @@ impl Registry {
         Ok(registry)
     }
 
-    /// The versions of `stored` that this registry lacks. Fails if it uses one of their ids or numbers differently.
+    /// The versions of `stored` that this registry lacks. Fails if it uses one of their ids or
+    /// numbers differently.
     pub fn missing_versions(&self, stored: &Self) -> Result<usize, String> {
         Ok(self.versions_to_restore(stored)?.len())
     }
 
-    /// The next change that brings the schemas of `stored` back with their ids; `None` once nothing is missing. The registry
-    /// must have replayed the whole log.
+    /// The next change that brings the schemas of `stored` back with their ids; `None` once nothing
+    /// is missing. The registry must have replayed the whole log.
     pub fn restoration(&self, stored: &Self, facts: &Facts) -> Result<Option<Change>, String> {
         let stored_ids = stored.ids().copied_mark().highest;
         let lacks_ids = self.ids().copied_mark().highest.include(&stored_ids);
@@ -96,7 +97,8 @@ impl Registry {
             if own.is_some_and(|own| own.id == id && !differs(&own)) {
                 continue;
             }
-            // The store's registry may have taken an id with two schemas over from another registry.
+            // The store's registry may have taken an id with two schemas over from another
+            // registry.
             let is_own = |own: &&Version| {
                 stored.version(&own.key).is_none_or(|it| it.schema.content != own.schema.content)
             };

@@ -1,4 +1,5 @@
-//! The faults that a replay has met. They come from another registry's records, or from an incomplete import.
+//! The faults that a replay has met. They come from another registry's records, or from an
+//! incomplete import.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -44,7 +45,8 @@ impl Faults {
         }
     }
 
-    /// Notes why a record was skipped, if it was. As in a compaction, only the last record of a key counts.
+    /// Notes why a record was skipped, if it was. As in a compaction, only the last record of a key
+    /// counts.
     pub(crate) fn note_record(&mut self, offset: Offset, key: Option<&[u8]>, reason: Option<&str>) {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(key);
         self.skipped.remove(&hash);

@@ -4,7 +4,8 @@
 //! replay to the log end -> decide -> append, if the log still ends there -> replay the commit -> respond
 //! ```
 //!
-//! A call that writes nothing needs only the committed records, so it is answered while a change is on its way.
+//! A call that writes nothing needs only the committed records, so it is answered while a change is
+//! on its way.
 //!
 //! The leader parses one schema at a time, and only lookups, checks, registrations and calls with
 //! `format` wait for that.
@@ -68,7 +69,8 @@ impl Change {
         }
     }
 
-    /// The response to an appended change, once `registry` has replayed it in the same leader epoch.
+    /// The response to an appended change, once `registry` has replayed it in the same leader
+    /// epoch.
     pub fn confirmation(&self, registry: &Registry) -> Option<Response> {
         let count = i64::try_from(self.records.len()).unwrap_or(i64::MAX);
         let mut is_committed = registry.end() >= self.log_end.plus(count);
@@ -79,7 +81,8 @@ impl Change {
     }
 }
 
-/// Handles a call whose caller has the right that it [needs](Call::need). `registry` must have all committed records.
+/// Handles a call whose caller has the right that it [needs](Call::need). `registry` must have all
+/// committed records.
 pub fn handle(
     registry: &Registry,
     call: &Call,
@@ -154,8 +157,9 @@ fn conclude(request: &Request<'_>, decision: Decision) -> Result<Step, Error> {
     if is_behind {
         return Ok(Step::Replay(log_end));
     }
-    // The first change in a log needs a mark even without a new id. Otherwise a deletion could remove the last trace of another
-    // registry's id, and a level that is set first would make our own log look like another registry's.
+    // The first change in a log needs a mark even without a new id. Otherwise a deletion could
+    // remove the last trace of another registry's id, and a level that is set first would make our
+    // own log look like another registry's.
     if !request.registry.ids().has_mark()
         && records.iter().all(|record| record.key != Key::Mark.encode())
     {
@@ -174,7 +178,8 @@ fn conclude(request: &Request<'_>, decision: Decision) -> Result<Step, Error> {
     Ok(Step::Append(Change { log_end, records, summary, topic, response }))
 }
 
-/// The tombstones that complete the deletions of another registry, as far as they fit into `bytes_max`.
+/// The tombstones that complete the deletions of another registry, as far as they fit into
+/// `bytes_max`.
 fn missing_tombstones(registry: &Registry, bytes_max: usize) -> impl Iterator<Item = Record> {
     let keys = registry.spellings().unfinished().iter();
     keys.flat_map(|key| registry.tombstones(key)).scan(bytes_max, |room, record| {

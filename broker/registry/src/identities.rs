@@ -1,7 +1,8 @@
 //! The index that finds the versions with an equal schema.
 //!
-//! A replay parses no schema, so a new entry has no identity. The first search in its [`Family`] adds the identity. Searches
-//! share a snapshot of the state, so the index has a lock, which is never held during parsing.
+//! A replay parses no schema, so a new entry has no identity. The first search in its [`Family`]
+//! adds the identity. Searches share a snapshot of the state, so the index has a lock, which is
+//! never held during parsing.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -13,7 +14,8 @@ use thalweg_schema_formats::Identity;
 use crate::schema::{Content, Version};
 use crate::subject::VersionKey;
 
-/// The hash of a context, a format and references, which equal schemas share. Different families may have the same hash.
+/// The hash of a context, a format and references, which equal schemas share. Different families
+/// may have the same hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Family(u64);
 

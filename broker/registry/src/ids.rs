@@ -1,8 +1,9 @@
 //! The ids that were ever assigned.
 //!
-//! A permanent deletion and a compaction remove every trace of an id from its versions. So each new id is written together
-//! with a [`Mark`], which has the highest id of each context. Records of other topics may also carry ids that this log has
-//! lost. So the next id skips ahead unless the last mark proves that the log is whole.
+//! A permanent deletion and a compaction remove every trace of an id from its versions. So each new
+//! id is written together with a [`Mark`], which has the highest id of each context. Records of
+//! other topics may also carry ids that this log has lost. So the next id skips ahead unless the
+//! last mark proves that the log is whole.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +15,16 @@ use crate::schema::is_default;
 
 const SKIP_MIN: i32 = 10_000;
 
-/// The number of different skips. It keeps ids far below 2^24, from where the tools take an id for a part of an integer.
+/// The number of different skips. It keeps ids far below 2^24, from where the tools take an id for
+/// a part of an integer.
 const SKIPS: i32 = 1_000_000;
 
 /// The remainder, modulo [`SKIPS`], of the id to which a leader skips after a loss.
 ///
-/// A later loss can take any of the earlier skips with it. So the target depends only on facts from outside the log, and not
-/// on the ids that are left. The targets of up to 100 successive epochs and attachments are [`SKIP_MIN`] apart, and those of
-/// other logs differ at random, as their ids do.
+/// A later loss can take any of the earlier skips with it. So the target depends only on facts from
+/// outside the log, and not on the ids that are left. The targets of up to 100 successive epochs
+/// and attachments are [`SKIP_MIN`] apart, and those of other logs differ at random, as their ids
+/// do.
 pub(crate) fn skip_target(
     cluster: ClusterId,
     topic: TopicId,
@@ -134,7 +137,8 @@ impl Ids {
         self.marked = None;
     }
 
-    /// The next mark, without the new id. `unclean_epoch` is the last epoch whose leader may have lacked committed records.
+    /// The next mark, without the new id. `unclean_epoch` is the last epoch whose leader may have
+    /// lacked committed records.
     pub(crate) fn next_mark(
         &self,
         origin: Origin,

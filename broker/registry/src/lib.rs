@@ -2,12 +2,14 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! A [`Registry`] is the result of the records of the topic `_schemas`. [`handle`] takes a [`Call`] of Confluent's REST API,
-//! and returns a response, or the records of a [`Change`]. The state changes only when the driver replays committed records,
-//! so a change that fails needs no undoing. Never reads a clock, sends or stores.
+//! A [`Registry`] is the result of the records of the topic `_schemas`. [`handle`] takes a [`Call`]
+//! of Confluent's REST API, and returns a response, or the records of a [`Change`]. The state
+//! changes only when the driver replays committed records, so a change that fails needs no undoing.
+//! Never reads a clock, sends or stores.
 //!
-//! Invariants: a change is decided on all earlier records, and confirmed only after its own replay; an id never names another
-//! schema, unless an import says so; a version is admitted only if the check could decide that it is compatible.
+//! Invariants: a change is decided on all earlier records, and confirmed only after its own replay;
+//! an id never names another schema, unless an import says so; a version is admitted only if the
+//! check could decide that it is compatible.
 
 mod call;
 mod contract;

@@ -61,7 +61,8 @@ struct KeyFields {
     version: Option<i32>,
     #[serde(skip_deserializing)]
     magic: u8,
-    /// The offset at which Redpanda has expected the record. A record at another offset has lost a race between writers.
+    /// The offset at which Redpanda has expected the record. A record at another offset has lost a
+    /// race between writers.
     #[serde(skip_serializing)]
     seq: Option<i64>,
 }

@@ -27,7 +27,8 @@ pub struct Facts {
     pub topic: TopicId,
     pub log_end: Offset,
     pub leader_epoch: LeaderEpoch,
-    /// The last epoch whose leader may have lacked committed records, or [`LeaderEpoch::UNCHECKED`].
+    /// The last epoch whose leader may have lacked committed records, or
+    /// [`LeaderEpoch::UNCHECKED`].
     pub unclean_epoch: LeaderEpoch,
     /// Whether the topic is a copy of the `_schemas` of another cluster, which alone assigns ids.
     pub is_mirror: bool,
@@ -138,13 +139,15 @@ impl<'a> Request<'a> {
         self.is_of_old_client() || self.query.is_set("earlierJavaClient")
     }
 
-    /// The user against whose share a new entry counts. Administrators of the registry have no share.
+    /// The user against whose share a new entry counts. Administrators of the registry have no
+    /// share.
     pub(crate) fn user(&self) -> Option<String> {
         let is_administrator = self.caller.allows(Need::on_registry(Operation::AlterConfigs));
         (!is_administrator).then(|| self.caller.name().to_owned())
     }
 
-    /// Refuses an entry of about this size if the registry is full, or the share of one of its owners.
+    /// Refuses an entry of about this size if the registry is full, or the share of one of its
+    /// owners.
     pub(crate) fn check_room(
         &self,
         owners: impl IntoIterator<Item = Owner>,

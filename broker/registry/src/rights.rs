@@ -8,7 +8,8 @@ use crate::subject::Subject;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Need<'a> {
     pub operation: Operation,
-    /// The topic of the subject. The same right on `_schemas` also suffices, and is the only way without a topic.
+    /// The topic of the subject. The same right on `_schemas` also suffices, and is the only way
+    /// without a topic.
     pub topic: Option<&'a str>,
 }
 

@@ -15,7 +15,8 @@ use crate::usage::Owner;
 /// The metadata or the rules of a data contract. Only clients interpret them.
 pub(crate) type Object = Map<String, Value>;
 
-/// An estimate of the memory that a version takes besides its texts, with its entries in the indexes.
+/// An estimate of the memory that a version takes besides its texts, with its entries in the
+/// indexes.
 const VERSION_OVERHEAD_BYTES: usize = 768;
 
 /// The same for a reference.
@@ -66,7 +67,8 @@ pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// The fields of a request with a schema, and of the record of a version. Clients send `null` for any of them.
+/// The fields of a request with a schema, and of the record of a version. Clients send `null` for
+/// any of them.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Fields {
@@ -126,7 +128,8 @@ impl Fields {
 pub(crate) struct Schema {
     pub(crate) content: Content,
     pub(crate) guid: Uuid,
-    /// Computed at the first comparison, because a replay parses nothing. `None` if the text does not parse.
+    /// Computed at the first comparison, because a replay parses nothing. `None` if the text does
+    /// not parse.
     pub(crate) identity: OnceLock<Option<Identity>>,
     /// The same with the references written out.
     pub(crate) resolved_identity: OnceLock<Option<Identity>>,
@@ -165,7 +168,8 @@ impl Version {
         self.schema.content.references.iter().map(|reference| reference.target(self.context()))
     }
 
-    /// Whether both are known to decode records alike. Parses nothing, so different texts need their identities.
+    /// Whether both are known to decode records alike. Parses nothing, so different texts need
+    /// their identities.
     pub(crate) fn reads_like(&self, other: &Self) -> bool {
         let identity = |version: &Self| version.schema.identity.get().copied().flatten();
         let ours = &self.schema.content;

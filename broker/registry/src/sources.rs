@@ -1,4 +1,5 @@
-//! Parses a schema together with the versions to which it refers. Nothing is ever fetched from elsewhere.
+//! Parses a schema together with the versions to which it refers. Nothing is ever fetched from
+//! elsewhere.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -11,7 +12,8 @@ use crate::schema::{Content, Reference, Version};
 use crate::state::Registry;
 use crate::subject::Subject;
 
-/// The most text that a transitive check, or a lookup across contexts, parses. All registrations wait for it.
+/// The most text that a transitive check, or a lookup across contexts, parses. All registrations
+/// wait for it.
 pub(crate) const PARSED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Parses a schema of this context. Its references may be soft-deleted.
@@ -23,8 +25,9 @@ pub(crate) fn parse(
     parse_source(&source(registry, context, content)?)
 }
 
-/// Completes a replay: parses the different texts that share an id, because some registries store each spelling of a schema.
-/// Until then, such an id counts as ambiguous. Needs the stack of a [parsing](crate::Cost::Parsing) call.
+/// Completes a replay: parses the different texts that share an id, because some registries store
+/// each spelling of a schema. Until then, such an id counts as ambiguous. Needs the stack of a
+/// [parsing](crate::Cost::Parsing) call.
 pub fn compare_schemas(registry: &mut Registry) {
     registry.compare_ids(|registry, version| {
         identity(registry, version);
@@ -64,8 +67,8 @@ pub(crate) fn referenced_subjects<'a>(
     Ok(imports.found.into_iter().map(|(_, target)| &target.key.subject).collect())
 }
 
-/// The versions of a context that may have the same schema as `content`, whose identity is `wanted`. Parses the versions of
-/// its family that no earlier search has met.
+/// The versions of a context that may have the same schema as `content`, whose identity is
+/// `wanted`. Parses the versions of its family that no earlier search has met.
 pub(crate) fn with_identity<'a>(
     registry: &'a Registry,
     context: &str,
@@ -82,7 +85,8 @@ pub(crate) fn with_identity<'a>(
     versions(Some(wanted)).filter(|it| it.context() == context).collect()
 }
 
-/// The size of the texts that are parsed for a version. Without its references, it counts as the largest source.
+/// The size of the texts that are parsed for a version. Without its references, it counts as the
+/// largest source.
 pub(crate) fn bytes(registry: &Registry, version: &Version) -> usize {
     let source = source(registry, version.context(), &version.schema.content);
     source.map_or(SOURCE_BYTES_MAX, |it| it.bytes())
@@ -106,7 +110,8 @@ fn source(registry: &Registry, context: &str, content: &Content) -> Result<Sourc
 
 struct Imports<'a> {
     registry: &'a Registry,
-    /// Also those that are still being visited, which ends the cycles that another registry may have stored.
+    /// Also those that are still being visited, which ends the cycles that another registry may
+    /// have stored.
     names: BTreeSet<&'a str>,
     /// Each comes after those to which it refers.
     found: Vec<(&'a str, &'a Version)>,

@@ -1,4 +1,5 @@
-//! The spellings in which the log has a key. Compaction compares bytes, so each spelling needs its own tombstone.
+//! The spellings in which the log has a key. Compaction compares bytes, so each spelling needs its
+//! own tombstone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +12,11 @@ const OVERHEAD_BYTES: usize = 160;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Spellings {
-    /// The spellings whose last record has a value. Leaves out the keys that have had only our spelling.
+    /// The spellings whose last record has a value. Leaves out the keys that have had only our
+    /// spelling.
     with_values: BTreeMap<Key, BTreeSet<Bytes>>,
-    /// The deleted keys that still have a value in another spelling, and would return after a compaction.
+    /// The deleted keys that still have a value in another spelling, and would return after a
+    /// compaction.
     unfinished: BTreeSet<Key>,
     bytes: usize,
 }

@@ -63,7 +63,8 @@ impl Default for Registry {
 
 /// Replay.
 impl Registry {
-    /// Applies a committed record of a batch with this leader epoch. An error says why the record was skipped.
+    /// Applies a committed record of a batch with this leader epoch. An error says why the record
+    /// was skipped.
     pub fn replay(
         &mut self,
         offset: Offset,
@@ -420,8 +421,8 @@ impl Registry {
         self.modes.get(scope).copied()
     }
 
-    /// The settings that apply. As in Confluent's registry, the nearest scope with any setting hides the others. Only the two
-    /// checks that are on by default there are inherited one by one.
+    /// The settings that apply. As in Confluent's registry, the nearest scope with any setting
+    /// hides the others. Only the two checks that are on by default there are inherited one by one.
     pub(crate) fn config(&self, scope: &Subject) -> Config {
         let nearest = scope.scopes().iter().find_map(|it| self.own_config(it));
         let all = || scope.scopes_and_registry().filter_map(|it| self.own_config(&it));

@@ -17,7 +17,8 @@ const CONTEXT_BYTES_MAX: usize = 128;
 
 /// `NAME` in the default context, and `:.CONTEXT:NAME` in any other.
 ///
-/// For levels and modes, an empty name stands for its context, and in the default context for the whole registry.
+/// For levels and modes, an empty name stands for its context, and in the default context for the
+/// whole registry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Subject(Arc<str>);
 

@@ -1,10 +1,12 @@
-//! Collects the small batches of requests that a connection has received together, so that each log gets one write.
+//! Collects the small batches of requests that a connection has received together, so that each log
+//! gets one write.
 //!
-//! The connection flushes its queue before it begins another kind of request, and before it waits for anything. So the queue
-//! holds no more than one turn of the connection, no write waits for a timer, and each partition keeps the order of arrival.
+//! The connection flushes its queue before it begins another kind of request, and before it waits
+//! for anything. So the queue holds no more than one turn of the connection, no write waits for a
+//! timer, and each partition keeps the order of arrival.
 //!
-//! The first batches of a transaction are not queued, because each request waits for its permit. The queue only passes their
-//! gathering on to the next request, so that they share a sync.
+//! The first batches of a transaction are not queued, because each request waits for its permit.
+//! The queue only passes their gathering on to the next request, so that they share a sync.
 
 use std::sync::{Arc, Mutex};
 
@@ -47,7 +49,8 @@ impl AppendQueue {
         state.batches.is_empty() && state.permitted.is_none()
     }
 
-    /// Has the next flush release `gathering`, unless another request [takes](Self::take_permitted) it first.
+    /// Has the next flush release `gathering`, unless another request [takes](Self::take_permitted)
+    /// it first.
     pub(super) fn keep_permitted(&self, gathering: Arc<Gathering>) {
         self.state.locked().permitted = Some(gathering);
     }
@@ -116,7 +119,8 @@ fn append_first(
         Arc::ptr_eq(&it.partition, partition) && it.leader_epoch == *leader_epoch
     };
     let alike: Vec<_> = batches.iter().take_while(is_alike).map(|it| &it.batch).collect();
-    // A run is worth a round of its own. After an error, each batch tries by itself and gets its own error.
+    // A run is worth a round of its own. After an error, each batch tries by itself and gets its
+    // own error.
     if alike.len() > 1
         && let Ok(run) = partition.append_run(&alike, *leader_epoch, *received)
         && !run.is_empty()

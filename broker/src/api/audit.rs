@@ -1,4 +1,5 @@
-//! Writes the effects of a request to the audit log. The rule of the request has audited only the attempt.
+//! Writes the effects of a request to the audit log. The rule of the request has audited only the
+//! attempt.
 //!
 //! | effect | `outcome` | `detail` |
 //! |---|---|---|
@@ -41,7 +42,8 @@ impl Intent {
 /// The effect of a requested change.
 pub(super) enum Effect {
     Stored,
-    /// Stored, with more exact words than those of the request. Without any, the same as `Unchanged`.
+    /// Stored, with more exact words than those of the request. Without any, the same as
+    /// `Unchanged`.
     StoredAs(Vec<String>),
     /// All was as requested, as far as this broker knows.
     Unchanged,
@@ -94,8 +96,8 @@ impl Effect {
 
 /// Changes that are on their way.
 ///
-/// They may be stored although the client disconnects or the deadline passes. So changes whose effects do not arrive are
-/// audited as unknown when this is dropped.
+/// They may be stored although the client disconnects or the deadline passes. So changes whose
+/// effects do not arrive are audited as unknown when this is dropped.
 pub(super) struct AuditedChanges {
     rights: Arc<Rights>,
     request: &'static str,
@@ -136,7 +138,8 @@ impl AuditedChanges {
         }
     }
 
-    /// Passes on the result of the whole request. After a certain failure, no change remains to be audited.
+    /// Passes on the result of the whole request. After a certain failure, no change remains to be
+    /// audited.
     pub(super) fn check<T>(&mut self, result: Result<T, impl Into<Failure>>) -> Result<T, Failure> {
         result.map_err(Into::into).inspect_err(|failure| {
             if !failure.is_uncertain() {

@@ -1,4 +1,5 @@
-//! The declaration of each request: the type of its response, what it waits for, the rights that it needs, and its handler.
+//! The declaration of each request: the type of its response, what it waits for, the rights that it
+//! needs, and its handler.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -15,12 +16,12 @@ pub(crate) trait Call: Sized + Send + 'static {
 
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    /// Checks the rights of a client, and removes the items for which it has none. Has no default, so that no request lacks a
-    /// rule.
+    /// Checks the rights of a client, and removes the items for which it has none. Has no default,
+    /// so that no request lacks a rule.
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response>;
 
-    /// Handles the request of a client. Effects whose order matters have happened when this returns, so the requests of one
-    /// connection take effect in their order. Only waits overlap.
+    /// Handles the request of a client. Effects whose order matters have happened when this
+    /// returns, so the requests of one connection take effect in their order. Only waits overlap.
     fn begin(self, checked: Checked<Self>) -> Started<Self::Response>;
 
     /// Handles the request of another broker. Most requests are for clients only.
@@ -32,13 +33,14 @@ pub(crate) trait Call: Sized + Send + 'static {
 pub(super) const NO_CLIENTS: &str =
     "a connection between brokers serves no clients; open one for data or control";
 
-/// The reason for which a request `C` may wait, besides its own work. The response of a request with such a reason shows a
-/// later state than the request has found, so it is sent only while the client's session lasts.
+/// The reason for which a request `C` may wait, besides its own work. The response of a request
+/// with such a reason shows a later state than the request has found, so it is sent only while the
+/// client's session lasts.
 pub(crate) enum Wait<C> {
     /// Nothing else.
     Ordinary,
-    /// Its response depends on the newest records of these partitions. So it begins only when this broker knows that it still
-    /// leads them.
+    /// Its response depends on the newest records of these partitions. So it begins only when this
+    /// broker knows that it still leads them.
     ForLeadership(fn(&C, &Services) -> Vec<TopicPartition>),
     /// Records that are not written yet.
     ForRecords,
@@ -54,7 +56,8 @@ pub(crate) struct Checked<C> {
     proof: PhantomData<fn(C)>,
 }
 
-/// Checks the request of a client, and handles the permitted part. A handler that needs another request calls this, too.
+/// Checks the request of a client, and handles the permitted part. A handler that needs another
+/// request calls this, too.
 pub(super) fn begin_checked<C: Call>(
     mut call: C,
     services: Arc<Services>,

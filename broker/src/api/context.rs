@@ -19,15 +19,19 @@ pub(crate) struct Context {
     pub(crate) timeout: Duration,
     /// The listener of the connection. Metadata responses contain the addresses of this listener.
     pub(crate) listener: Arc<str>,
-    /// Higher for later connections, which reveals a request that arrives after its client has connected again.
+    /// Higher for later connections, which reveals a request that arrives after its client has
+    /// connected again.
     pub(crate) connection: ConnectionNumber,
     pub(crate) client: Arc<ClientInfo>,
     pub(crate) rights: Arc<Rights>,
-    /// Whether the request may contain passwords: with TLS, on a loopback listener, or by `access.allow_cleartext`.
+    /// Whether the request may contain passwords: with TLS, on a loopback listener, or by
+    /// `access.allow_cleartext`.
     pub(crate) is_confidential: bool,
-    /// Cancelled when another response of the connection waits for this one. A long poll then ends with the data that it has.
+    /// Cancelled when another response of the connection waits for this one. A long poll then ends
+    /// with the data that it has.
     pub(crate) early_end: Option<CancellationToken>,
-    /// The bytes that the client's quota allows a fetch or a search to read, if it has a quota. 0 while the client is in debt.
+    /// The bytes that the client's quota allows a fetch or a search to read, if it has a quota. 0
+    /// while the client is in debt.
     pub(crate) fetch_allowance: Option<usize>,
     /// The free memory for responses when the request arrived.
     pub(crate) response_room: usize,

@@ -1,7 +1,8 @@
-//! Delays answers that could be outdated until this broker knows that no other one has replaced it as leader or controller.
+//! Delays answers that could be outdated until this broker knows that no other one has replaced it
+//! as leader or controller.
 //!
-//! A broker that was paused or isolated may not know yet that another one leads. Topics with one replica do not need this
-//! check, because no other broker can lead them.
+//! A broker that was paused or isolated may not know yet that another one leads. Topics with one
+//! replica do not need this check, because no other broker can lead them.
 
 use std::time::Duration;
 
@@ -10,10 +11,12 @@ use thalweg_protocol::{ErrorCode, TopicPartition};
 use super::superseded::may_be_superseded;
 use super::{Failure, Services};
 
-/// The interval at which a waiting request checks whether the followers have fetched recently enough.
+/// The interval at which a waiting request checks whether the followers have fetched recently
+/// enough.
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// The replicated ones of `partitions`, if another broker may have made changes to them that this one does not know.
+/// The replicated ones of `partitions`, if another broker may have made changes to them that this
+/// one does not know.
 pub(super) fn possibly_outdated(
     services: &Services,
     partitions: impl FnOnce() -> Vec<TopicPartition>,
@@ -26,8 +29,8 @@ pub(super) fn possibly_outdated(
     may_be_superseded(services, &partitions).then_some(partitions)
 }
 
-/// Waits until this broker's view of the cluster is current again, or until the other replicas have shown that they still
-/// follow it.
+/// Waits until this broker's view of the cluster is current again, or until the other replicas have
+/// shown that they still follow it.
 pub(super) async fn wait_until_current(
     services: &Services,
     partitions: &[TopicPartition],

@@ -44,7 +44,8 @@ const SETTING_BYTES: usize = 8;
 impl Call for Request {
     type Response = Response;
 
-    /// The handler finds topics through the view, and shows settings only with the right to describe them.
+    /// The handler finds topics through the view, and shows settings only with the right to
+    /// describe them.
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Response> {
         Ok(Permit::whole())
     }

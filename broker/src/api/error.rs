@@ -39,7 +39,8 @@ pub(crate) enum Hint {
     Diverging(LeaderEpoch, Offset),
     /// The kind of resource on which the caller lacks a right.
     Denied(ResourceKind),
-    /// The client has used a later connection. This connection is closed instead of an answer, so that a live client retries.
+    /// The client has used a later connection. This connection is closed instead of an answer, so
+    /// that a live client retries.
     OldConnection,
 }
 

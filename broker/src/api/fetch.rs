@@ -13,7 +13,8 @@ use super::read_replica::{Location, Routing, route};
 use super::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::{Fetched, ReadFrom};
 
-/// The time for which a fetch without records waits for a load from the store, even if it has asked for less.
+/// The time for which a fetch without records waits for a load from the store, even if it has asked
+/// for less.
 const LOAD_WAIT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
@@ -27,7 +28,8 @@ pub(crate) struct Request {
     pub(crate) wait_max: Duration,
     pub(crate) bytes_min: usize,
     pub(crate) bytes_max: usize,
-    /// Whether to return a first batch that is larger than the limits. Otherwise a reader could never get past it.
+    /// Whether to return a first batch that is larger than the limits. Otherwise a reader could
+    /// never get past it.
     pub(crate) at_least_one: bool,
     pub(crate) items: Vec<Item>,
 }
@@ -99,7 +101,8 @@ impl Call for Request {
 }
 
 impl Request {
-    /// Applies a quota. The fetch must not wait for more bytes than it may read, and batches rarely fill a limit exactly.
+    /// Applies a quota. The fetch must not wait for more bytes than it may read, and batches rarely
+    /// fill a limit exactly.
     fn limit_to(&mut self, allowance: usize) {
         self.bytes_max = self.bytes_max.min(allowance);
         self.bytes_min = self.bytes_min.min(allowance.div_ceil(2));
@@ -138,7 +141,8 @@ async fn read_in_pool(
     services.reads.run(read).await
 }
 
-/// Reads again whenever records arrive, until there are enough, a partition fails, or the time is over.
+/// Reads again whenever records arrive, until there are enough, a partition fails, or the time is
+/// over.
 async fn wait(
     services: &Services,
     request: &Arc<Request>,
@@ -151,7 +155,8 @@ async fn wait(
     // Without a token, this never ends.
     let early_end = early_end.unwrap_or_default();
     while !attempt.is_final(request) {
-        // Also before the first wait: a read comes back empty if compaction has just replaced its segment.
+        // Also before the first wait: a read comes back empty if compaction has just replaced its
+        // segment.
         if !attempt.update_now(&services.table, request) {
             attempt = read_in_pool(services, request, attempt).await;
         }

@@ -1,5 +1,5 @@
-//! Moves long requests from the worker threads to the read pool: those that may wait for the disk for each item, and those
-//! with very many items.
+//! Moves long requests from the worker threads to the read pool: those that may wait for the disk
+//! for each item, and those with very many items.
 
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ pub(super) fn answer_all<T: Send + 'static>(
     Started::pending(async move { pool.run(move || answer(&services)).await })
 }
 
-/// Handles the items in the read pool, in order and some hundreds at a time. Requests with many items take turns, because the
-/// pool has few threads and all cold reads need them.
+/// Handles the items in the read pool, in order and some hundreds at a time. Requests with many
+/// items take turns, because the pool has few threads and all cold reads need them.
 pub(super) async fn answer_in_turns<I, T>(
     services: Arc<Services>,
     items: Vec<I>,

@@ -1,4 +1,5 @@
-//! Assigns producer ids from blocks that were reserved in the metadata, and starts the producers of transactional ids.
+//! Assigns producer ids from blocks that were reserved in the metadata, and starts the producers of
+//! transactional ids.
 
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId, ProducerPair};
 
@@ -6,7 +7,8 @@ use super::transactions::{AuditedStart, ask_for_pair};
 use super::{Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict};
 use crate::coordinator::TransactionRequest;
 
-/// Requests a new id, perhaps to replace an old one. With a transactional id, it fences the earlier producers of that id.
+/// Requests a new id, perhaps to replace an old one. With a transactional id, it fences the earlier
+/// producers of that id.
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) transactional_id: Option<String>,
@@ -33,7 +35,8 @@ impl Call for Request {
         Ok(Permit::whole())
     }
 
-    /// Assigns each id once, even across restarts, because its block is on stable storage before the first of its ids is used.
+    /// Assigns each id once, even across restarts, because its block is on stable storage before
+    /// the first of its ids is used.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         let pair = match self.pair() {
             Ok(pair) => pair,
@@ -60,8 +63,9 @@ impl Call for Request {
                 );
                 return Err(Failure::new(ErrorCode::UnknownProducer, message));
             }
-            // Never assign the next epoch of the old id: two processes that continue from the same state would both get it, and
-            // the broker would take the batches of one for duplicates of the other.
+            // Never assign the next epoch of the old id: two processes that continue from the same
+            // state would both get it, and the broker would take the batches of one for duplicates
+            // of the other.
             let producer =
                 services.metadata.producer_id_for(context.user(), context.timeout).await?;
             Ok(Response { producer, epoch: ProducerEpoch::new(0) })

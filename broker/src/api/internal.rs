@@ -9,7 +9,8 @@ use crate::partition::Partition;
 
 /// Refuses a partition of an internal topic. Clients cannot create topics with such names.
 ///
-/// The topic of the schema registry counts as internal, unless it is a mirror, whose copier follows the source's log start.
+/// The topic of the schema registry counts as internal, unless it is a mirror, whose copier follows
+/// the source's log start.
 pub(super) fn refuse_internal(
     services: &Services,
     partition: &Partition,

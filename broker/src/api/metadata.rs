@@ -1,5 +1,5 @@
-//! Describes brokers, topics and leaders, from the local metadata image alone. Creates missing topics before that, if the client
-//! wants it and the configuration allows it.
+//! Describes brokers, topics and leaders, from the local metadata image alone. Creates missing
+//! topics before that, if the client wants it and the configuration allows it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,8 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// How many topics the request names. A request for all topics counts as none, because it needs no search.
+    /// How many topics the request names. A request for all topics counts as none, because it needs
+    /// no search.
     fn topic_count(&self) -> usize {
         self.names.as_ref().map_or(0, Vec::len) + self.ids.len()
     }
@@ -67,7 +68,8 @@ pub(crate) struct Response {
 impl Call for Request {
     type Response = Response;
 
-    /// The handler finds topics through the view, and creates them with a request of their own, which has its rule.
+    /// The handler finds topics through the view, and creates them with a request of their own,
+    /// which has its rule.
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Response> {
         Ok(Permit::whole())
     }

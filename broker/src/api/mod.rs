@@ -1,8 +1,9 @@
-//! The requests that the broker handles, independent of the protocol. One file for each request has its types and limits,
-//! and implements [`Call`] with its rule and its handler.
+//! The requests that the broker handles, independent of the protocol. One file for each request has
+//! its types and limits, and implements [`Call`] with its rule and its handler.
 //!
-//! Never uses a socket, a frame or a wire version: the protocols in `frontend` convert from and to the types here.
-//! A handler that only the native protocol needs may take and return the native messages.
+//! Never uses a socket, a frame or a wire version: the protocols in `frontend` convert from and to
+//! the types here. A handler that only the native protocol needs may take and return the native
+//! messages.
 //!
 //! # Where things are
 //!

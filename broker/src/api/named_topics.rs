@@ -63,7 +63,8 @@ pub(super) fn size(topic: &Result<Arc<Topic>, Missing>, setting_bytes: usize) ->
     }
 }
 
-/// Refuses a response that would be too large before it is built. A short request can name a large topic many times.
+/// Refuses a response that would be too large before it is built. A short request can name a large
+/// topic many times.
 pub(super) fn check_size(
     services: &Services,
     sizes: impl Iterator<Item = usize>,

@@ -27,7 +27,8 @@ pub(crate) fn split<T>(outcome: Result<T, Failure>) -> (Option<T>, Option<ApiErr
     }
 }
 
-/// The address of `broker` for clients of `listener`, or an empty one if the broker has no such listener.
+/// The address of `broker` for clients of `listener`, or an empty one if the broker has no such
+/// listener.
 pub(crate) fn endpoint(broker: &Broker, listener: &str) -> (String, u16) {
     broker.endpoint(listener).map_or((String::new(), 0), |at| (at.host.clone(), at.port))
 }

@@ -49,7 +49,8 @@ pub(crate) enum Acks {
 pub(crate) enum Idempotence {
     /// They need `acks=all`. After the broker has discarded their state, they request a new id.
     Strict,
-    /// Any `acks` means `all`. After the broker has discarded their state, they continue their sequences.
+    /// Any `acks` means `all`. After the broker has discarded their state, they continue their
+    /// sequences.
     Lenient,
 }
 
@@ -58,7 +59,8 @@ pub(crate) enum Idempotence {
 pub(crate) struct Transaction {
     /// The transactional id.
     pub(crate) id: String,
-    /// Whether the request itself adds its partitions to the transaction. Otherwise the producer has done so before.
+    /// Whether the request itself adds its partitions to the transaction. Otherwise the producer
+    /// has done so before.
     pub(crate) enlists: bool,
 }
 
@@ -94,7 +96,8 @@ pub(crate) struct Stored {
 }
 
 impl Response {
-    /// The first failure. Only closing the connection can report it for a request without a response.
+    /// The first failure. Only closing the connection can report it for a request without a
+    /// response.
     fn failure(self) -> Result<(), Failure> {
         self.items.into_iter().try_for_each(|(_, outcome)| outcome.map(drop))
     }
@@ -149,8 +152,8 @@ impl Call for Request {
 }
 
 impl Request {
-    /// Whether its sync and replication may wait for a round. With a weaker `acks`, acknowledged records would have a single
-    /// copy for longer. A transaction would wait in each of its steps.
+    /// Whether its sync and replication may wait for a round. With a weaker `acks`, acknowledged
+    /// records would have a single copy for longer. A transaction would wait in each of its steps.
     fn may_be_paced(&self) -> bool {
         self.acks == Acks::All
             && self.transaction.is_none()
@@ -170,7 +173,8 @@ struct Appending {
     /// The batches that are not appended yet.
     left: std::vec::IntoIter<Item>,
     slots: Slots,
-    /// The batches that begin a transaction in their partition. They are appended last, after one call to the coordinator.
+    /// The batches that begin a transaction in their partition. They are appended last, after one
+    /// call to the coordinator.
     unpermitted: Vec<Unpermitted>,
     queued: Vec<Queued>,
     waiting: Vec<Uncommitted>,
@@ -263,7 +267,8 @@ impl Appending {
         None
     }
 
-    /// Has each slow batch checked on another thread, and continues with the rest. Then appends the batches that need a permit.
+    /// Has each slow batch checked on another thread, and continues with the rest. Then appends the
+    /// batches that need a permit.
     async fn append_slowly(
         mut self,
         services: Arc<Services>,
@@ -298,8 +303,8 @@ impl Appending {
         self.finish(services)
     }
 
-    /// Appends a batch and notes the result. Returns a batch that has to be compared first, and keeps a batch that needs a
-    /// permit.
+    /// Appends a batch and notes the result. Returns a batch that has to be compared first, and
+    /// keeps a batch that needs a permit.
     fn append(
         &mut self,
         services: &Services,
@@ -345,7 +350,8 @@ impl Appending {
         let header = batch.header();
         if header.attributes.is_transactional() && self.is_foreign(services, header.producer) {
             // Users may share a transactional id, and its producer id with it. Only the coordinator
-            // knows whether this is that id, so the batch needs a permit even in an open transaction.
+            // knows whether this is that id, so the batch needs a permit even in an open
+            // transaction.
             partition.note_failed(batch.bytes());
             return Ok(AppendAttempt::NeedsPermit(Box::new(batch)));
         }
@@ -372,7 +378,8 @@ impl Appending {
         let is_strict = self.idempotence == Idempotence::Strict;
         let mut continues = !is_strict;
         if header.attributes.is_transactional() {
-            // A producer that enlists gets a new epoch for each transaction, so its sequences always begin at 0.
+            // A producer that enlists gets a new epoch for each transaction, so its sequences
+            // always begin at 0.
             continues &= !self.check_transactional(partition, header.producer)?.enlists;
         }
         if is_strict && self.acks != Acks::All && header.is_idempotent() {
@@ -399,8 +406,8 @@ impl Appending {
         self.rights.is_restricted() && services.metadata.is_foreign(producer, user)
     }
 
-    /// The transaction of a transactional batch. Without `acks=all`, a change of leader could lose a batch of a transaction
-    /// that then commits.
+    /// The transaction of a transactional batch. Without `acks=all`, a change of leader could lose
+    /// a batch of a transaction that then commits.
     fn check_transactional(
         &self,
         partition: &Partition,

@@ -1,5 +1,5 @@
-//! Reading in the consumer's rack: a leader in another rack names a follower in that rack, and the follower serves the
-//! consumer.
+//! Reading in the consumer's rack: a leader in another rack names a follower in that rack, and the
+//! follower serves the consumer.
 //!
 //! The leader names only a healthy in-sync follower that has the offset and that no move is about
 //! to remove, and only while it has contact with the controller. Only the leader reports an offset
@@ -27,7 +27,8 @@ pub(super) enum Routing {
     Leader,
     /// It is in the consumer's rack, and also serves the partitions that it follows.
     Local,
-    /// It is in another rack, and names a follower for the partitions at these places in the request.
+    /// It is in another rack, and names a follower for the partitions at these places in the
+    /// request.
     Redirect(Vec<(usize, BrokerId)>),
 }
 
@@ -65,7 +66,8 @@ impl Location<'_> {
         })
     }
 
-    /// The brokers of the healthy in-sync replicas near the consumer, unless a move is about to remove them.
+    /// The brokers of the healthy in-sync replicas near the consumer, unless a move is about to
+    /// remove them.
     fn candidates(self, image: &Image, partition: &Partition) -> impl Iterator<Item = BrokerId> {
         let is_candidate = move |replica: &&Replica| {
             partition.isr.contains(&replica.broker)

@@ -25,7 +25,8 @@ const PER_CLIENT_MAX: usize = 16;
 /// Searches that hold records from the store at a time. Further searches wait.
 const REMOTE_MAX: usize = 4;
 
-/// A user at an address. Neither a connection nor a client id would do, because a client can have any number of them.
+/// A user at an address. Neither a connection nor a client id would do, because a client can have
+/// any number of them.
 type Client = (Principal, IpAddr);
 
 /// Runs searches in the order of their arrival, apart from the reads of fetches.
@@ -66,7 +67,8 @@ impl SearchPool {
         searched.await.map_err(|_elapsed| late(timeout, "the disk"))
     }
 
-    /// Like [`run`](Self::run), for a search of the records that `load` gets from the store. The load occupies no thread.
+    /// Like [`run`](Self::run), for a search of the records that `load` gets from the store. The
+    /// load occupies no thread.
     pub(super) async fn run_remote<L: Send + 'static, T: Send + 'static>(
         &self,
         identity: &Identity,

@@ -1,4 +1,5 @@
-//! The one entry through which every request passes. What a connection may send depends on who opened it.
+//! The one entry through which every request passes. What a connection may send depends on who
+//! opened it.
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
 //! The knowledge of one connection about its partitions, from one fetch to the next.
 //!
-//! A consumer names the same partitions again and again, and most of them are idle. So their registrations last, and the result
-//! for an idle partition is repeated without a visit to that partition.
+//! A consumer names the same partitions again and again, and most of them are idle. So their
+//! registrations last, and the result for an idle partition is repeated without a visit to that
+//! partition.
 //!
 //! ```text
 //!     unknown -> idle:    a read finds no records
@@ -9,7 +10,8 @@
 //!     any     -> gone:    no fetch has named the partition for long, or the connection has no memory left
 //! ```
 //!
-//! Knows nothing of rights, which each fetch checks anew. Invariant: an idle result equals the result of another read.
+//! Knows nothing of rights, which each fetch checks anew. Invariant: an idle result equals the
+//! result of another read.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -25,7 +27,8 @@ use crate::partition::{Changes, Fetched, Partition, Watch, Watched};
 /// A partition is forgotten if this many fetches in a row have not named it.
 const UNNAMED_FETCHES_MAX: u64 = 256;
 
-/// All partitions are read again after this time, so that a change without a notification would only be late.
+/// All partitions are read again after this time, so that a change without a notification would
+/// only be late.
 const IDLE_MAX: Duration = Duration::from_secs(5);
 
 /// The memory for one partition: its slot, its entry in the index, and its registration.
@@ -36,7 +39,8 @@ const PARTITION_BYTES: usize = size_of::<Slot>() + 128;
 pub(crate) struct StandingFetch(Arc<Mutex<Option<Box<WatchedPartitions>>>>);
 
 impl StandingFetch {
-    /// Takes the state for one fetch. A fetch that overlaps another fetch of its connection begins without knowledge.
+    /// Takes the state for one fetch. A fetch that overlaps another fetch of its connection begins
+    /// without knowledge.
     #[expect(clippy::unnecessary_box_returns, reason = "the same box comes back after the fetch")]
     pub(super) fn take(&self) -> Box<WatchedPartitions> {
         let mut watched = self.0.locked().take().unwrap_or_default();
@@ -129,7 +133,8 @@ impl WatchedPartitions {
         self.changes.woken().await;
     }
 
-    /// Notes that the present fetch names a watched partition at `place`. Also returns the previous place of the same partition.
+    /// Notes that the present fetch names a watched partition at `place`. Also returns the previous
+    /// place of the same partition.
     pub(super) fn name(
         &mut self,
         at: TopicPartition,
@@ -157,8 +162,8 @@ impl WatchedPartitions {
         slot
     }
 
-    /// Ends the idleness of the partitions that have changed, and of the `doubted` partitions. Returns the last place of each
-    /// in the present fetch.
+    /// Ends the idleness of the partitions that have changed, and of the `doubted` partitions.
+    /// Returns the last place of each in the present fetch.
     pub(super) fn take_changed(
         &mut self,
         doubted: impl Iterator<Item = TopicPartition>,
@@ -172,7 +177,8 @@ impl WatchedPartitions {
         places
     }
 
-    /// Clients keep the order of their partitions, or rotate it. So the next slot is tried before the index.
+    /// Clients keep the order of their partitions, or rotate it. So the next slot is tried before
+    /// the index.
     fn find(&mut self, at: TopicPartition) -> Option<&mut Slot> {
         let is_next = self.slots.get(self.cursor + 1).is_some_and(|next| next.at == at);
         self.cursor = if is_next { self.cursor + 1 } else { *self.index.get(&at)? };

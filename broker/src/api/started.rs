@@ -11,11 +11,11 @@ pub(crate) enum Started<T> {
     Ready(Result<T, Failure>),
     /// All effects that depend on the order of requests have happened. The response comes later.
     Pending(BoxFuture<'static, Result<T, Failure>>),
-    /// An effect that depends on the order of requests takes too long for a thread that also serves other connections. No
-    /// other request of this connection may begin before the future ends.
+    /// An effect that depends on the order of requests takes too long for a thread that also serves
+    /// other connections. No other request of this connection may begin before the future ends.
     Blocking(BoxFuture<'static, Self>),
-    /// A produce request with `acks=none` gets no response, nor does a request on a replaced connection. Only
-    /// closing the connection can report its failure.
+    /// A produce request with `acks=none` gets no response, nor does a request on a replaced
+    /// connection. Only closing the connection can report its failure.
     NoResponse(Result<(), Failure>),
 }
 

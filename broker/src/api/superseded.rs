@@ -1,11 +1,13 @@
-//! Checks whether another broker may lead a partition by now, although this one has not learned of it.
+//! Checks whether another broker may lead a partition by now, although this one has not learned of
+//! it.
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
 use super::{Failure, Services};
 use crate::partition::Table;
 
-/// Whether a record that no other replica has could be lost, because another broker may lead this partition by now.
+/// Whether a record that no other replica has could be lost, because another broker may lead this
+/// partition by now.
 pub(super) fn may_have_other_leader(services: &Services, at: TopicPartition) -> bool {
     !services.followers.may_write_alone(at, services.lease.is_current(), services.clock.now())
 }

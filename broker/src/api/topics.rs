@@ -1,5 +1,5 @@
-//! Creates, deletes and alters topics: asks the controller, then waits until the change is in the image and, for new
-//! partitions, until their leaders serve them.
+//! Creates, deletes and alters topics: asks the controller, then waits until the change is in the
+//! image and, for new partitions, until their leaders serve them.
 
 mod audit;
 
@@ -39,7 +39,8 @@ pub(crate) struct Delete {
     pub(crate) topics: Vec<TopicSelector>,
 }
 
-/// Topics to change. The changes of one topic are atomic. A replication factor may be [`AlterTopic::AUTOMATIC_FACTOR`].
+/// Topics to change. The changes of one topic are atomic. A replication factor may be
+/// [`AlterTopic::AUTOMATIC_FACTOR`].
 #[derive(Debug)]
 pub(crate) struct Alter {
     pub(crate) topics: Vec<TopicChange>,
@@ -92,7 +93,8 @@ impl Call for Create {
     }
 }
 
-/// A mirror has the producer ids and timestamps of another cluster, which no right on a topic covers.
+/// A mirror has the producer ids and timestamps of another cluster, which no right on a topic
+/// covers.
 fn require_for_creation(guard: &Guard<'_>, topic: &NewTopic) -> Result<(), Failure> {
     guard.require(Operation::Create, Resource::Topic(&topic.name))?;
     if topic.configs.iter().any(|(key, _)| key == MIRROR_SOURCE) {
@@ -143,7 +145,8 @@ async fn create(
     Ok(Created { topics, defaults })
 }
 
-/// Adds the topic from which metrics would not distinguish the refused name, if the caller may describe that topic.
+/// Adds the topic from which metrics would not distinguish the refused name, if the caller may
+/// describe that topic.
 fn with_similar_topic(
     services: &Services,
     context: &Context,
@@ -164,8 +167,9 @@ fn with_similar_topic(
 /// The number of brokers from which a cluster can give a topic its default number of replicas.
 const FORMED_BROKERS: usize = 3;
 
-/// Asks the controller. While the cluster is being formed, it refuses topics that need more brokers. Kafka's admin clients do not
-/// repeat such a request, so this waits for the brokers, for up to half of the time.
+/// Asks the controller. While the cluster is being formed, it refuses topics that need more
+/// brokers. Kafka's admin clients do not repeat such a request, so this waits for the brokers, for
+/// up to half of the time.
 async fn create_once_formed(
     services: &Services,
     topics: Vec<NewTopic>,
@@ -205,8 +209,9 @@ pub(crate) fn wanted_topic(wanted: &WantedTopic) -> NewTopic {
 /// How long other responses of a connection may wait for one that creates topics.
 const DELAY_MAX: Duration = Duration::from_millis(200);
 
-/// Creates topics with the default settings, and waits until they can be used. The wait is short if another response of the
-/// connection waits for this one. Returns the reason for each topic that cannot be used yet.
+/// Creates topics with the default settings, and waits until they can be used. The wait is short if
+/// another response of the connection waits for this one. Returns the reason for each topic that
+/// cannot be used yet.
 pub(super) async fn create_missing(
     services: &Arc<Services>,
     names: Vec<String>,
@@ -216,7 +221,8 @@ pub(super) async fn create_missing(
     let context = Context { timeout: context.timeout.min(within), ..context.clone() };
     let deadline = Instant::now() + context.timeout;
     let topic = |name: &String| {
-        // A client that comes before the start has created this topic must not give it the defaults.
+        // A client that comes before the start has created this topic must not give it the
+        // defaults.
         let wanted = services.config.create_topics.iter().find(|it| it.name.as_str() == name);
         // Only Kafka's clients create topics in this way.
         let usual =
@@ -298,7 +304,8 @@ impl Call for Delete {
             let results =
                 audited.check(services.metadata.execute(request, context.timeout).await)?;
             audited.conclude(results.iter().map(|result| Effect::of(result, |_| Effect::Stored)));
-            // Otherwise this broker could still acknowledge records after the response, and delete them.
+            // Otherwise this broker could still acknowledge records after the response, and delete
+            // them.
             wait_for_image(&services, services.table.watch_logs_settled(), deadline).await;
             let results = topics.into_iter().zip(results).map(|(mut topic, result)| {
                 if let Ok(id) = &result {
@@ -356,7 +363,8 @@ impl Call for Alter {
     }
 }
 
-/// Checks the right for each part of a change. A change without any part counts as a change of settings.
+/// Checks the right for each part of a change. A change without any part counts as a change of
+/// settings.
 fn require_for_change(guard: &Guard<'_>, change: &TopicChange) -> Result<(), Failure> {
     let topic = Resource::Topic(&change.name);
     let adds_partitions = change.partitions.is_some() || !change.new_replicas.is_empty();
@@ -430,11 +438,13 @@ async fn alter(
     Ok(outcomes(names, results))
 }
 
-/// The most topics in one request to the controller. A mirroring tool names every setting of every topic: at once, that would
-/// exceed the size of a call between brokers, and hold up the controller's other decisions.
+/// The most topics in one request to the controller. A mirroring tool names every setting of every
+/// topic: at once, that would exceed the size of a call between brokers, and hold up the
+/// controller's other decisions.
 const ALTERED_TOPICS_MAX: usize = 1_000;
 
-/// Sends the changes to the controller, in their order. Each change that starts moves is a request of its own.
+/// Sends the changes to the controller, in their order. Each change that starts moves is a request
+/// of its own.
 async fn alter_in_parts(
     services: &Services,
     changes: &[TopicChange],
@@ -464,7 +474,8 @@ async fn alter_in_parts(
     Ok(results)
 }
 
-/// Without moves in the metadata version, a new replication factor takes effect at once, and an automatic factor is refused.
+/// Without moves in the metadata version, a new replication factor takes effect at once, and an
+/// automatic factor is refused.
 fn starts_moves(change: &TopicChange, version: u16) -> bool {
     let is_automatic = |factor| factor == AlterTopic::AUTOMATIC_FACTOR;
     change
@@ -499,15 +510,16 @@ fn find_seconds<'a>(
     configs.filter_map(|(key, value)| LikelySeconds::find(key, value?)).collect()
 }
 
-/// Logs a warning for each: a retention of minutes instead of days deletes records that somebody still needs.
+/// Logs a warning for each: a retention of minutes instead of days deletes records that somebody
+/// still needs.
 fn warn_of_seconds(topic: &str, found: &[LikelySeconds]) {
     for setting in found {
         tracing::warn!(topic, "{setting}");
     }
 }
 
-/// The error if no partition can be created because this is the only broker and its disks are full. In a cluster the
-/// controller chooses brokers with space.
+/// The error if no partition can be created because this is the only broker and its disks are full.
+/// In a cluster the controller chooses brokers with space.
 fn no_space(services: &Services) -> Option<Failure> {
     let is_alone = services.metadata.image().brokers().len() == 1;
     let refusal = is_alone.then(|| refusal_of_all(services.table.directories())).flatten();
@@ -530,8 +542,8 @@ async fn wait_for_image(
     drop(timeout_at(deadline, progress.wait_for(|done| *done >= index)).await);
 }
 
-/// Waits until the leader of every partition has its log, or is known to be offline, so that a client may use the topic
-/// right after the response.
+/// Waits until the leader of every partition has its log, or is known to be offline, so that a
+/// client may use the topic right after the response.
 async fn wait_until_served(
     services: &Services,
     topic: TopicId,
@@ -539,7 +551,8 @@ async fn wait_until_served(
 ) -> Result<(), Failure> {
     let mut image_applied = services.table.watch_image_applied();
     let served = async {
-        // Subscribe before the first check, so that no change is missed. The table outlives the wait.
+        // Subscribe before the first check, so that no change is missed. The table outlives the
+        // wait.
         while !is_served(services, topic) && image_applied.changed().await.is_ok() {}
     };
     timeout_at(deadline, served).await.map_err(|_elapsed| {

@@ -9,8 +9,9 @@ use thalweg_groups::{Record, RecordError, ShardState};
 /// The maximum size of a batch in a shard. A single record may exceed it.
 const BATCH_BYTES_MAX: usize = 256 * 1_024;
 
-/// Builds as few batches as possible, within the topic's size limit. Builds each only when it is needed: every key repeats the
-/// name of its group, so the batches of a round can be far larger than its records.
+/// Builds as few batches as possible, within the topic's size limit. Builds each only when it is
+/// needed: every key repeats the name of its group, so the batches of a round can be far larger
+/// than its records.
 pub(super) fn batches(
     records: &[Record],
     now: TimestampMs,

@@ -1,4 +1,5 @@
-//! Makes and answers the calls between shards and partitions. A call to this broker skips the network.
+//! Makes and answers the calls between shards and partitions. A call to this broker skips the
+//! network.
 
 use std::fmt::Debug;
 use std::future::ready;
@@ -26,7 +27,8 @@ const REPLY_MAX: Duration = Duration::from_millis(500);
 
 /// Sends calls to other brokers.
 pub trait CallShards: Debug + Send + Sync + 'static {
-    /// A call may wait for another transaction, so it must delay neither other calls nor replication.
+    /// A call may wait for another transaction, so it must delay neither other calls nor
+    /// replication.
     fn call_shard(
         &self,
         broker: BrokerId,
@@ -68,8 +70,8 @@ impl Calls {
         Ok(self.peers.call_shard(broker, call, within + REPLY_MAX).await?)
     }
 
-    /// Calls the leader of the shard of a group or a transactional id. Ends with `None` when the metadata names another
-    /// leader, because a dead broker never answers.
+    /// Calls the leader of the shard of a group or a transactional id. Ends with `None` when the
+    /// metadata names another leader, because a dead broker never answers.
     pub(super) async fn call_shard_of(
         &self,
         key: &str,
@@ -148,8 +150,9 @@ impl Calls {
         }
     }
 
-    /// Refuses the markers of a deposed coordinator. It may have been suspended until their participants have forgotten the
-    /// numbers, and its old marker would then end a newer transaction.
+    /// Refuses the markers of a deposed coordinator. It may have been suspended until their
+    /// participants have forgotten the numbers, and its old marker would then end a newer
+    /// transaction.
     fn check_sender(
         &self,
         shard: PartitionIndex,
@@ -167,8 +170,8 @@ impl Calls {
         }
     }
 
-    /// Starts to write a marker at once, so that no wait lies between the check of its sender and the write. The result is
-    /// `None` unless the marker is committed in time.
+    /// Starts to write a marker at once, so that no wait lies between the check of its sender and
+    /// the write. The result is `None` unless the marker is committed in time.
     fn mark(
         &self,
         participant: TopicPartition,
@@ -198,7 +201,8 @@ impl Calls {
         })
     }
 
-    /// For each suspect, whether one of these shards knows its transaction. Fails unless all of them answer.
+    /// For each suspect, whether one of these shards knows its transaction. Fails unless all of
+    /// them answer.
     async fn known(
         &self,
         shards: &[PartitionIndex],

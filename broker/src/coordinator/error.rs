@@ -29,7 +29,8 @@ pub enum CoordinatorError {
     /// No log directory has space for `__consumer_offsets`.
     #[error("cannot create __consumer_offsets: {reason}")]
     NoDirectory { code: ErrorCode, reason: String },
-    /// The shard's worker has panicked repeatedly. A restart of the broker or another leader is needed.
+    /// The shard's worker has panicked repeatedly. A restart of the broker or another leader is
+    /// needed.
     #[error(
         "shard {shard} of __consumer_offsets: its worker has panicked too often, or violated invariants; see the broker's log and restart it"
     )]

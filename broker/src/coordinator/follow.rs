@@ -88,7 +88,8 @@ impl Shared {
     /// Starts and stops workers, so that each shard that is led here has one.
     pub(super) fn update_workers(&self) {
         let mut shards = self.shards.write_locked();
-        // Get the image under the lock. Otherwise an older one could undo the changes of a newer one.
+        // Get the image under the lock. Otherwise an older one could undo the changes of a newer
+        // one.
         let led = self.led(&self.image());
         shards.retain(|number, shard| {
             let stays = led.get(number) == Some(&(shard.at, shard.epoch));
@@ -109,8 +110,8 @@ impl Shared {
     }
 }
 
-/// Updates the workers with every change of the metadata. They run until the runtime ends, so that a broker that is
-/// shutting down answers started requests.
+/// Updates the workers with every change of the metadata. They run until the runtime ends, so that
+/// a broker that is shutting down answers started requests.
 pub(super) async fn follow(shared: Arc<Shared>) {
     let mut newest = shared.options.metadata.subscribe();
     loop {

@@ -1,7 +1,8 @@
-//! Tracks the time up to which all received heartbeats were processed. Sessions expire only against that time.
+//! Tracks the time up to which all received heartbeats were processed. Sessions expire only against
+//! that time.
 //!
-//! After a suspend or a slow disk, sessions look expired although their heartbeats are still in the queue or the
-//! sockets. Does not read a clock.
+//! After a suspend or a slow disk, sessions look expired although their heartbeats are still in the
+//! queue or the sockets. Does not read a clock.
 
 use std::time::Duration;
 
@@ -49,12 +50,14 @@ impl HeartbeatWatermark {
         }
     }
 
-    /// Checks the progress with `waiting` requests in the queue. Returns the time against which sessions may expire.
+    /// Checks the progress with `waiting` requests in the queue. Returns the time against which
+    /// sessions may expire.
     pub(super) fn check(&mut self, now: Monotonic, waiting: usize) -> Monotonic {
         if planted(Defect::ExpireDespiteQueuedHeartbeat) {
             return now;
         }
-        // Advance before the suspend is detected. Otherwise a broker whose checks are always late would never advance.
+        // Advance before the suspend is detected. Otherwise a broker whose checks are always late
+        // would never advance.
         self.advance(now);
         if now.since(self.checked) > SESSION_CHECK + LATE {
             self.resumes = now.plus(CATCH_UP);
@@ -103,8 +106,8 @@ mod tests {
         assert_eq!(watermark.check(at(500), 0), at(500));
     }
 
-    /// After a broker was stopped for 20 s, its first check must not fence every member: their heartbeats are still in
-    /// the queue and the sockets.
+    /// After a broker was stopped for 20 s, its first check must not fence every member: their
+    /// heartbeats are still in the queue and the sockets.
     #[test]
     fn suspend_leaves_time_for_heartbeats() {
         let mut watermark = HeartbeatWatermark::new(at(0));

@@ -1,11 +1,12 @@
 //! The lag of groups, in records and in time, which is the age of the next record to read.
 //!
-//! Computed outside the data path, on request and periodically for the metrics. For each partition with a lag, reads one
-//! batch, and not again until the group commits another offset. Other brokers are asked about the logs of which this broker
-//! has no in-sync replica. The time of a record that only the store has is that of its block, and is unknown until the
-//! object's trailer is loaded.
+//! Computed outside the data path, on request and periodically for the metrics. For each partition
+//! with a lag, reads one batch, and not again until the group commits another offset. Other brokers
+//! are asked about the logs of which this broker has no in-sync replica. The time of a record that
+//! only the store has is that of its block, and is unknown until the object's trailer is loaded.
 //!
-//! The lag of a queue is the unfinished records that its saves have counted, and the records after their scanned ends.
+//! The lag of a queue is the unfinished records that its saves have counted, and the records after
+//! their scanned ends.
 //!
 //! `broker/base/src/group_position.rs` finds deleted records, an offset beyond the end and a held
 //! reader, both for the metrics and for `tools/operations/src/monitor/diagnosis.rs`.
@@ -38,7 +39,8 @@ use thalweg_groups::{DescribedGroup, GroupFigures, GroupKind, GroupState, Name};
 /// The time for which the description of a group waits for other brokers. Later ages stay unknown.
 const DESCRIPTION_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// The time for the records that one round reads from other brokers. The next round continues with the others.
+/// The time for the records that one round reads from other brokers. The next round continues with
+/// the others.
 const READING_MAX: Duration = Duration::from_secs(2);
 
 /// Computes the lag of groups. Cheap to clone; clones share their state.
@@ -86,7 +88,8 @@ impl Lag {
     /// Adds the lag of each partition to the description of a group.
     pub(super) async fn of_group(&self, group: DescribedGroup) -> DescribedGroup {
         let offsets = group.offsets.iter().map(|it| (it.partition, it.committed.offset)).collect();
-        // A client completes the lag of other groups. That of a queue is final here, so it needs the ends that the leaders have.
+        // A client completes the lag of other groups. That of a queue is final here, so it needs
+        // the ends that the leaders have.
         let is_queue = group.kind == GroupKind::Share;
         let wanted = if is_queue { FOR_FINDINGS } else { FOR_LAG };
         let asked = timeout(DESCRIPTION_WAIT_MAX, self.ask_elsewhere(offsets, wanted, !is_queue));
@@ -129,7 +132,8 @@ impl Lag {
         leads.then_some(partition)
     }
 
-    /// The partition, if this broker is an in-sync follower, whose high watermark is nearly current.
+    /// The partition, if this broker is an in-sync follower, whose high watermark is nearly
+    /// current.
     fn followed(&self, at: TopicPartition) -> Option<Arc<Partition>> {
         let image = self.metadata.image();
         let entry = image.partition(at)?;
@@ -138,13 +142,14 @@ impl Lag {
         follows.then(|| self.table.get(at).ok()).flatten()
     }
 
-    /// The partition, if this broker leads it or is an in-sync follower, and so knows its high watermark.
+    /// The partition, if this broker leads it or is an in-sync follower, and so knows its high
+    /// watermark.
     fn held(&self, at: TopicPartition) -> Option<Arc<Partition>> {
         self.led(at).or_else(|| self.followed(at))
     }
 
-    /// Returns the `wanted` ends of the logs that have no suitable replica on this broker, and stores the times of the
-    /// records at these committed offsets.
+    /// Returns the `wanted` ends of the logs that have no suitable replica on this broker, and
+    /// stores the times of the records at these committed offsets.
     async fn ask_elsewhere(
         &self,
         mut offsets: Vec<(TopicPartition, Offset)>,
@@ -189,7 +194,8 @@ impl Lag {
         }
         let partition = self.followed(at)?;
         let mut position = position_in(self.cache.as_ref(), &partition, committed);
-        // A follower learns of the high watermark later than a consumer, which is not beyond the end then.
+        // A follower learns of the high watermark later than a consumer, which is not beyond the
+        // end then.
         if position.is_beyond_end() {
             position.high_watermark = partition.reader().log_end();
         }
@@ -225,8 +231,8 @@ impl Lag {
         self.times.locked().get(&(at, offset)).copied()
     }
 
-    /// Updates the metrics of groups. `is_whole`: whether `figures` has all groups that are led here. Returns the partitions
-    /// in which queues have work without a worker.
+    /// Updates the metrics of groups. `is_whole`: whether `figures` has all groups that are led
+    /// here. Returns the partitions in which queues have work without a worker.
     pub(super) async fn show(
         &self,
         figures: Vec<GroupFigures>,
@@ -323,8 +329,9 @@ fn position_in(cache: Option<&Cache>, partition: &Partition, committed: Offset) 
     let last_stable = partition.reader().last_stable_offset(high_watermark);
     // Deleted records do not count. Without a committed offset, all others do.
     let next = committed.max(log_start);
-    // No consumer commits beyond the last record that it gets, so trailing markers and aborted records do not count.
-    // Finding them reads the log, which a group at or beyond that end does not need.
+    // No consumer commits beyond the last record that it gets, so trailing markers and aborted
+    // records do not count. Finding them reads the log, which a group at or beyond that end does
+    // not need.
     let records_end = |end: Offset| {
         if next < end { remote_reads::records_end(cache, partition, end) } else { end }
     };

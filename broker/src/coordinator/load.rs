@@ -54,7 +54,8 @@ impl LoadError {
     }
 }
 
-/// Reads the whole log into an empty `state`. Damaged ranges are an error, or skipped with `skip_damage` if no replica has them. Waits for the disk.
+/// Reads the whole log into an empty `state`. Damaged ranges are an error, or skipped with
+/// `skip_damage` if no replica has them. Waits for the disk.
 pub(super) fn load(
     partition: &Partition,
     mut state: ShardState,
@@ -91,7 +92,8 @@ pub(super) fn load(
     Ok(Loaded { state, records, end, skipped })
 }
 
-/// Waits until everything below `end` is committed: no response may be based on records that may still be lost.
+/// Waits until everything below `end` is committed: no response may be based on records that may
+/// still be lost.
 pub(super) async fn committed(partition: &Arc<Partition>, end: Offset) {
     let reader = Reader::new(vec![Arc::clone(partition)]);
     while partition.high_watermark() < end {

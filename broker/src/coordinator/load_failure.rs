@@ -1,4 +1,5 @@
-//! Reports why the groups of a shard cannot be loaded: to clients, in `/readyz`, in the list of problems and in the log.
+//! Reports why the groups of a shard cannot be loaded: to clients, in `/readyz`, in the list of
+//! problems and in the log.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -22,7 +23,8 @@ impl LoadFailure {
         Self { at, readiness, reason: Arc::default() }
     }
 
-    /// Reports a failure, and logs it unless it is the same as before. `way_out` says what else an operator can do.
+    /// Reports a failure, and logs it unless it is the same as before. `way_out` says what else an
+    /// operator can do.
     pub(super) fn report(&self, error: &dyn Display, way_out: Option<&str>) {
         let way_out = way_out.map(|text| format!("; {text}")).unwrap_or_default();
         let new = format!("{error}{way_out}");

@@ -1,4 +1,5 @@
-//! The calls between shards and partitions, and their encoding, which `docs/formats/native-messages.md` specifies.
+//! The calls between shards and partitions, and their encoding, which
+//! `docs/formats/native-messages.md` specifies.
 
 use bytes::Bytes;
 use thalweg_groups::{Outcome, QueueCall, QueueReply};
@@ -15,10 +16,11 @@ const WHAT: &str = "shard_call";
 /// A call to the leader of shards or of participants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ShardCall {
-    /// Asks the shard of `id` for the number of its open transaction. Unless the call `enlists` the participants, they must
-    /// belong to the transaction already.
+    /// Asks the shard of `id` for the number of its open transaction. Unless the call `enlists` the
+    /// participants, they must belong to the transaction already.
     Permit { id: String, pair: ProducerPair, enlists: bool, participants: Vec<TopicPartition> },
-    /// Writes the marker of one transaction to participants. Names the sending shard with its leader epoch.
+    /// Writes the marker of one transaction to participants. Names the sending shard with its
+    /// leader epoch.
     WriteMarkers {
         shard: PartitionIndex,
         shard_epoch: LeaderEpoch,

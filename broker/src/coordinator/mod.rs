@@ -1,13 +1,16 @@
 //! Consumer groups with their committed offsets, transactions, and queues.
 //!
-//! Owns the groups and transactional ids whose shard, a partition of the internal topic `__consumer_offsets`, is led here.
-//! Their state is determined by the records in the shard. The pure [`ShardState`] turns requests into records, and one
-//! `replay` applies them, both live and when loading. Each shard has a worker, which appends the records of a round and
-//! sends the responses and markers once the records are committed. `queues` runs the queues of the partitions that are led
-//! here. Shards and partitions reach each other by `calls`. `registry` runs the schema registry if `_schemas` is led here.
+//! Owns the groups and transactional ids whose shard, a partition of the internal topic
+//! `__consumer_offsets`, is led here. Their state is determined by the records in the shard. The
+//! pure [`ShardState`] turns requests into records, and one `replay` applies them, both live and
+//! when loading. Each shard has a worker, which appends the records of a round and sends the
+//! responses and markers once the records are committed. `queues` runs the queues of the partitions
+//! that are led here. Shards and partitions reach each other by `calls`. `registry` runs the schema
+//! registry if `_schemas` is led here.
 //!
-//! Invariants: a partition has at most one owner in a group; a response or marker is sent only after every record on which it is
-//! based was committed; while a shard is loading, requests wait, and then get "loading", never "no offset".
+//! Invariants: a partition has at most one owner in a group; a response or marker is sent only
+//! after every record on which it is based was committed; while a shard is loading, requests wait,
+//! and then get "loading", never "no offset".
 
 mod batches;
 mod calls;

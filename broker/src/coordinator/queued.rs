@@ -10,8 +10,9 @@ use super::error::CoordinatorError;
 use super::shard::no_answer;
 use thalweg_groups::Answer;
 
-/// The longest time for which a request waits until its shard is loaded. Most shards are loaded within a second. Clients
-/// may send other requests on the same connection, whose responses would have to wait, too.
+/// The longest time for which a request waits until its shard is loaded. Most shards are loaded
+/// within a second. Clients may send other requests on the same connection, whose responses would
+/// have to wait, too.
 const LOADING_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]

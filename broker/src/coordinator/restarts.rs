@@ -1,7 +1,7 @@
 //! Limits the restarts of a worker that panics.
 //!
-//! A worker reloads its state from the log, so a restart is safe. But the cause of the panic may be in the log, or be
-//! requested again, so the number is limited. Does not read a clock.
+//! A worker reloads its state from the log, so a restart is safe. But the cause of the panic may be
+//! in the log, or be requested again, so the number is limited. Does not read a clock.
 
 use std::collections::VecDeque;
 use std::time::Duration;

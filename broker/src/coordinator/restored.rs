@@ -1,6 +1,8 @@
-//! The logs of the shards of a restored cluster, made from committed offsets. Loading a shard adds the records of its groups.
+//! The logs of the shards of a restored cluster, made from committed offsets. Loading a shard adds
+//! the records of its groups.
 //!
-//! A queue continues from its saves. Without a save it repeats the finished records above its start offset, and skips none.
+//! A queue continues from its saves. Without a save it repeats the finished records above its start
+//! offset, and skips none.
 
 use std::collections::BTreeMap;
 

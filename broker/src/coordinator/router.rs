@@ -1,4 +1,5 @@
-//! Maps groups and transactional ids to their shards, and queues requests for the shards that are led here.
+//! Maps groups and transactional ids to their shards, and queues requests for the shards that are
+//! led here.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +49,8 @@ impl Router {
         self.each_shard(|shard| shard.is_loaded().then_some(shard.at)).into_iter().flatten()
     }
 
-    /// Queues a request for the shard of its group or transactional id, at once unless `__consumer_offsets` has to be created.
+    /// Queues a request for the shard of its group or transactional id, at once unless
+    /// `__consumer_offsets` has to be created.
     pub(super) fn ask(
         &self,
         request: Request,
@@ -111,7 +113,8 @@ impl Router {
             return Err(CoordinatorError::NotCoordinator { shard, leader: entry.leader });
         }
         if !self.shared.has_worker(shard, entry.leader_epoch) {
-            // The image is new. The request must get into the queue at once, before later ones of its connection.
+            // The image is new. The request must get into the queue at once, before later ones of
+            // its connection.
             self.shared.update_workers();
         }
         match self.shared.read(|shards| shards.get(&shard).map(|handle| handle.ask(request))) {

@@ -54,7 +54,8 @@ pub struct CoordinatorOptions {
     /// The store with its cache; `None` without `tiering.url`.
     pub cache: Option<Cache>,
     pub metadata: MetadataHandle,
-    /// Knows whether the metadata is current. Without a lease, the metadata always counts as current.
+    /// Knows whether the metadata is current. Without a lease, the metadata always counts as
+    /// current.
     pub lease: Option<Arc<Heartbeats>>,
     /// Returns the ends of logs that other brokers lead.
     pub leaders: Arc<dyn AskLogEnds>,
@@ -74,7 +75,8 @@ pub struct CoordinatorOptions {
     pub series: Arc<GroupSeries>,
 }
 
-/// The coordinator of the groups and transactions whose shards are led here. Cheap to clone; clones share their state.
+/// The coordinator of the groups and transactions whose shards are led here. Cheap to clone; clones
+/// share their state.
 ///
 /// Each shard has a bounded queue. When it is full, requests fail immediately.
 #[derive(Clone, Debug)]
@@ -147,9 +149,10 @@ impl Coordinator {
         this
     }
 
-    /// Queues a request for its shard immediately, so that requests of one connection are processed in order.
-    /// The returned future waits for the response, at most for `timeout`, unless the group has its own deadline for it. While
-    /// the shard is loading, the request stays in the queue for some seconds.
+    /// Queues a request for its shard immediately, so that requests of one connection are processed
+    /// in order. The returned future waits for the response, at most for `timeout`, unless the
+    /// group has its own deadline for it. While the shard is loading, the request stays in the
+    /// queue for some seconds.
     pub fn ask(
         &self,
         request: Request,
@@ -173,7 +176,8 @@ impl Coordinator {
         self.list_all(&Request::List(states.to_vec()), timeout, take, |it| &it.group)
     }
 
-    /// The transactional ids of all shards that are led here. Shards that fail are reported as missing.
+    /// The transactional ids of all shards that are led here. Shards that fail are reported as
+    /// missing.
     pub fn list_transactions(
         &self,
         filter: TransactionFilter,
@@ -209,7 +213,8 @@ impl Coordinator {
         }
     }
 
-    /// The group's shard and the broker that leads it. Creates `__consumer_offsets` if it does not exist.
+    /// The group's shard and the broker that leads it. Creates `__consumer_offsets` if it does not
+    /// exist.
     pub async fn leader_of(
         &self,
         group: &str,
@@ -255,8 +260,9 @@ impl Coordinator {
         Ok(())
     }
 
-    /// The number of the open transaction of `id`, which permits its first write to these participants. With `enlists`, they
-    /// join the transaction; otherwise they must belong to it. The shard of `id` may be led by any broker.
+    /// The number of the open transaction of `id`, which permits its first write to these
+    /// participants. With `enlists`, they join the transaction; otherwise they must belong to it.
+    /// The shard of `id` may be led by any broker.
     pub async fn permit(
         &self,
         id: &str,
@@ -291,7 +297,8 @@ impl Coordinator {
         check_queue_name(group)
     }
 
-    /// The topics in which a queue has offsets or subscriptions. Its shard may be led by any broker.
+    /// The topics in which a queue has offsets or subscriptions. Its shard may be led by any
+    /// broker.
     pub async fn topics_of(
         &self,
         group: &str,
@@ -317,8 +324,8 @@ impl Coordinator {
         self.calls.answer_peer(call, timeout).await
     }
 
-    /// Aborts the producer's open transaction at a participant that is led here, if no shard knows that transaction. Returns
-    /// whether it was aborted.
+    /// Aborts the producer's open transaction at a participant that is led here, if no shard knows
+    /// that transaction. Returns whether it was aborted.
     pub async fn abort_orphan(
         &self,
         participant: TopicPartition,
@@ -331,8 +338,8 @@ impl Coordinator {
         &self.router.options().metrics.transactions
     }
 
-    /// Updates the metrics of all groups and transactions periodically, and wakes the queues that have work without a worker.
-    /// Shards that are loading or busy are left out.
+    /// Updates the metrics of all groups and transactions periodically, and wakes the queues that
+    /// have work without a worker. Shards that are loading or busy are left out.
     async fn show(self, series: Arc<GroupSeries>, interval: Duration) {
         loop {
             tokio::time::sleep(interval).await;

@@ -1,5 +1,5 @@
-//! A loaded shard: processes queued requests in rounds with the pure [`ShardState`], and passes records, responses and
-//! markers to its [`Writer`]. Rounds do not wait for the disk.
+//! A loaded shard: processes queued requests in rounds with the pure [`ShardState`], and passes
+//! records, responses and markers to its [`Writer`]. Rounds do not wait for the disk.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -33,7 +33,8 @@ const ROUND_MAX: usize = 1_024;
 
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
-/// A shard that processes requests. Dropping it stops its writer, after that has written the rounds it received.
+/// A shard that processes requests. Dropping it stops its writer, after that has written the rounds
+/// it received.
 pub(super) struct Serving {
     options: ShardOptions,
     state: ShardState,
@@ -115,8 +116,9 @@ impl Serving {
         serving
     }
 
-    /// Writes the whole state again, then deletes the log below `end`, which is damaged: the next start can load it without
-    /// skipping anything. After a crash in between, the next start that skips damage repeats both.
+    /// Writes the whole state again, then deletes the log below `end`, which is damaged: the next
+    /// start can load it without skipping anything. After a crash in between, the next start that
+    /// skips damage repeats both.
     async fn replace_log(&mut self, end: Offset) {
         let (reply, written) = oneshot::channel();
         let answers = vec![Ok(Answer::Deleted)];
@@ -233,7 +235,8 @@ impl Serving {
             let round = self.state.clean(&context);
             self.write(round, Vec::new()).await;
         }
-        // Start the interval after the check, so that checks and requests alternate even if either is slow.
+        // Start the interval after the check, so that checks and requests alternate even if either
+        // is slow.
         self.next_tick = Instant::now() + SESSION_CHECK;
     }
 
@@ -290,13 +293,15 @@ impl Serving {
         if records.is_empty() && answers.is_empty() && markers.is_empty() {
             return;
         }
-        // If the writer has stopped, the replies are dropped, and `failure` or the end of the runtime shows the cause.
+        // If the writer has stopped, the replies are dropped, and `failure` or the end of the
+        // runtime shows the cause.
         if self.rounds.send(Written { records, answers, markers }).await.is_err() {
             self.failure.report("its writer has ended".to_owned());
         }
     }
 
-    /// Connections log the other limits by their error codes, but this limit has no code of its own.
+    /// Connections log the other limits by their error codes, but this limit has no code of its
+    /// own.
     fn log_refused_participants(&mut self, round: &Round) {
         for answer in &round.answers {
             if let Err(GroupError::Transaction(error)) = answer
@@ -325,8 +330,9 @@ impl Serving {
     }
 }
 
-/// Whether to process a request whose client has timed out: heartbeats, including leaves, because the broker may have been
-/// suspended past the client's deadline, and confirmations, for which nobody waits. Joins and other requests are dropped.
+/// Whether to process a request whose client has timed out: heartbeats, including leaves, because
+/// the broker may have been suspended past the client's deadline, and confirmations, for which
+/// nobody waits. Joins and other requests are dropped.
 fn outlives_timeout(request: &Request) -> bool {
     match request {
         Request::Heartbeat(beat) | Request::QueueHeartbeat(beat, _) => {
@@ -360,8 +366,8 @@ mod tests {
         })
     }
 
-    /// A heartbeat must count even if its deadline passed while the broker was suspended. Otherwise its member would be
-    /// fenced.
+    /// A heartbeat must count even if its deadline passed while the broker was suspended. Otherwise
+    /// its member would be fenced.
     #[test]
     fn heartbeat_outlives_its_timeout() {
         assert!(outlives_timeout(&heartbeat(MemberEpoch::new(3))));

@@ -1,4 +1,5 @@
-//! One shard: a partition of `__consumer_offsets` that is led here, and the state that results from its records.
+//! One shard: a partition of `__consumer_offsets` that is led here, and the state that results from
+//! its records.
 //!
 //! ```text
 //! Loading -> Serving:  the log was read to its end, and all of it is committed; requests have waited in the queue
@@ -7,9 +8,9 @@
 //! any     -> Given up: that has happened too often; requests get an error, and the broker is not ready
 //! any     -> gone:     this broker no longer leads the partition
 //! ```
-//! Each shard has a worker on the control runtime, which loads the log and then processes requests (`serving.rs`).
-//! Appends need the one append permit. The log is loaded while holding it, so no earlier writer can append after the
-//! load.
+//! Each shard has a worker on the control runtime, which loads the log and then processes requests
+//! (`serving.rs`). Appends need the one append permit. The log is loaded while holding it, so no
+//! earlier writer can append after the load.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,8 +73,8 @@ struct Opened {
 }
 
 impl Shard {
-    /// Creates a shard for the partition `at`, led here in `epoch`. Also returns the sender for its requests, and whether it
-    /// is loaded.
+    /// Creates a shard for the partition `at`, led here in `epoch`. Also returns the sender for its
+    /// requests, and whether it is loaded.
     pub(super) fn new(
         options: ShardOptions,
         at: TopicPartition,
@@ -102,8 +103,8 @@ impl Shard {
         self.at.partition
     }
 
-    /// Loads and processes requests until the shard is no longer led here. Requests that a panic interrupts are
-    /// dropped, and their clients are asked to repeat them.
+    /// Loads and processes requests until the shard is no longer led here. Requests that a panic
+    /// interrupts are dropped, and their clients are asked to repeat them.
     pub(super) async fn run(mut self) {
         let (tasks, clock) = (self.options.tasks.clone(), Arc::clone(&self.options.clock));
         let mut restarts = Restarts::default();
@@ -160,8 +161,9 @@ impl Shard {
         Some(serving)
     }
 
-    /// Waits until the shard is loaded. Requests stay in the queue meanwhile, because some clients report "loading" to the
-    /// application. If it cannot be loaded, or could not be written before, they are refused with the reason.
+    /// Waits until the shard is loaded. Requests stay in the queue meanwhile, because some clients
+    /// report "loading" to the application. If it cannot be loaded, or could not be written before,
+    /// they are refused with the reason.
     async fn queue_during<T>(&mut self, loading: impl Future<Output = T>) -> Option<T> {
         tokio::pin!(loading);
         if planted(Defect::AnswerWhileLoading) {
@@ -178,7 +180,8 @@ impl Shard {
         self.answer_during(loading, Self::refuse_while_loading).await
     }
 
-    /// Refuses all requests until an operator restarts the broker or another broker leads the shard.
+    /// Refuses all requests until an operator restarts the broker or another broker leads the
+    /// shard.
     async fn give_up(&mut self) {
         let (part, shard) = (self.load_failure.part(), self.number());
         let reason = CoordinatorError::GivenUp { shard }.to_string();
@@ -189,7 +192,8 @@ impl Shard {
         self.options.readiness.ready(&part);
     }
 
-    /// Waits for `future`, and answers requests meanwhile. Returns `None` when the shard is no longer led here.
+    /// Waits for `future`, and answers requests meanwhile. Returns `None` when the shard is no
+    /// longer led here.
     async fn answer_during<T>(
         &mut self,
         future: impl Future<Output = T>,
@@ -205,8 +209,8 @@ impl Shard {
         }
     }
 
-    /// Refuses a request with "loading". It must not be "no offset", which would make a consumer start from the
-    /// beginning.
+    /// Refuses a request with "loading". It must not be "no offset", which would make a consumer
+    /// start from the beginning.
     fn refuse_while_loading(&self, job: Job) {
         let shard = self.number();
         let not_written = || self.failure.as_ref().map(|failure| failure.error(shard));
@@ -267,7 +271,8 @@ async fn load_with_retries(
         let load = move || -> Result<Loaded, LoadError> {
             let _permit = permit;
             let loaded = load::load(&reading, empty, skip_damage)?;
-            // Damage is deleted with its whole segment, so that segment must not receive new records.
+            // Damage is deleted with its whole segment, so that segment must not receive new
+            // records.
             if !loaded.skipped.is_empty()
                 && let Err(error) = reading.close_segment(wall, true)
             {

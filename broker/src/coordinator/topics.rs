@@ -1,4 +1,5 @@
-//! Provides groups with the cluster's topics, from the metadata image and the logs that this broker leads.
+//! Provides groups with the cluster's topics, from the metadata image and the logs that this broker
+//! leads.
 
 use std::net::IpAddr;
 use std::sync::Arc;

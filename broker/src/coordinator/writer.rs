@@ -1,7 +1,7 @@
 //! Writes a shard's rounds in order, and sends their responses and markers once they are committed.
 //!
-//! Runs on the data runtime, because the control runtime never touches a log file. Responses of rounds without records
-//! wait too, because they are based on the previous rounds.
+//! Runs on the data runtime, because the control runtime never touches a log file. Responses of
+//! rounds without records wait too, because they are based on the previous rounds.
 
 use std::fmt::Display;
 use std::sync::{Arc, OnceLock};
@@ -44,14 +44,15 @@ pub(super) struct Released {
     pub(super) markers: Vec<Markers>,
 }
 
-/// The rounds of all shards whose markers wait to be sent. Beyond them, markers are dropped, and their shards repeat them.
+/// The rounds of all shards whose markers wait to be sent. Beyond them, markers are dropped, and
+/// their shards repeat them.
 pub(super) const RELEASED_MAX: usize = 4_096;
 
 /// The maximum number of rounds that are being written. Beyond it, the shard's worker waits.
 pub(super) const ROUNDS_MAX: usize = 64;
 
-/// Reports to the shard's worker that a record could not be written or confirmed as durable. The worker's state in memory is
-/// then unreliable.
+/// Reports to the shard's worker that a record could not be written or confirmed as durable. The
+/// worker's state in memory is then unreliable.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WriteFailure {
     happened: CancellationToken,
@@ -103,8 +104,8 @@ impl Writer {
     pub(super) async fn run(self, mut rounds: mpsc::Receiver<Written>) {
         let (waiting, commits) = mpsc::channel(ROUNDS_MAX);
         let (shard, failure) = (self.shard, self.failure.clone());
-        // Commits complete in the order of the appends, so a separate task waits for one after the other. It continues
-        // after the last append.
+        // Commits complete in the order of the appends, so a separate task waits for one after the
+        // other. It continues after the last append.
         let (sender, shard_epoch) = (self.markers.clone(), self.leader_epoch);
         let release = move |markers: Vec<Markers>| {
             if !markers.is_empty() {

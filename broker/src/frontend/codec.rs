@@ -44,14 +44,15 @@ impl ConnectionCodec {
         matches!(self, Self::Kafka(_))
     }
 
-    /// Whether the client reads from its socket only while the application asks for records. Kafka's Java client works like
-    /// that, and the application may take minutes for the records that it has.
+    /// Whether the client reads from its socket only while the application asks for records.
+    /// Kafka's Java client works like that, and the application may take minutes for the records
+    /// that it has.
     pub(crate) const fn reads_when_asked(&self) -> bool {
         matches!(self, Self::Kafka(_))
     }
 
-    /// Decodes a request with at most `elements_max` elements in all its lists. After an error, which is the reason, the
-    /// connection has to be closed.
+    /// Decodes a request with at most `elements_max` elements in all its lists. After an error,
+    /// which is the reason, the connection has to be closed.
     pub(crate) fn decode(
         &mut self,
         frame: Bytes,

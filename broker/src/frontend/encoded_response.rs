@@ -20,8 +20,8 @@ pub(crate) struct EncodedResponse {
     pub(crate) pinned: Vec<SegmentPin>,
     /// The error code of each part that failed.
     pub(crate) error_codes: Vec<ErrorCode>,
-    /// Whether the request may have changed something: a client that misses the response must not assume that nothing
-    /// happened.
+    /// Whether the request may have changed something: a client that misses the response must not
+    /// assume that nothing happened.
     pub(crate) may_report_change: bool,
     /// The records that a queue must get back if the response is dropped.
     pub(crate) acquired: Option<Box<Acquired>>,
@@ -46,7 +46,8 @@ pub(crate) struct Reply<M> {
     acquired: Option<Box<Acquired>>,
 }
 
-/// Gets the bytes of the records that were read for a response, and returns the response's throttle time in milliseconds.
+/// Gets the bytes of the records that were read for a response, and returns the response's throttle
+/// time in milliseconds.
 pub(crate) type ThrottleTime<'a> = &'a mut dyn FnMut(usize) -> u32;
 
 /// Encodes the result of a handler whose response is `T`.

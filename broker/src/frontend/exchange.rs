@@ -1,7 +1,7 @@
 //! A request of any kind on its way from its frame to its response.
 //!
-//! A frontend pairs a [`Call`] with the encoder of its response, and the compiler checks that both fit. The connection drives
-//! the pair without knowing its types.
+//! A frontend pairs a [`Call`] with the encoder of its response, and the compiler checks that both
+//! fit. The connection drives the pair without knowing its types.
 
 use std::task::{self, Poll, ready};
 
@@ -11,7 +11,8 @@ use super::native::Encoder;
 use super::{Encode, EncodedResponse, ThrottleTime};
 use crate::api::{Call, Context, Failure, Hint, Service, Started, Wait, fetch, produce};
 
-/// A call with the encoder of its response. The most frequent native requests are held in place, which saves an allocation.
+/// A call with the encoder of its response. The most frequent native requests are held in place,
+/// which saves an allocation.
 pub(crate) enum Exchange {
     Produce(Typed<produce::Request, Encoder<produce::Response, ProduceResponse>>),
     Fetch(Typed<fetch::Request, Encoder<fetch::Response, FetchResponse>>),
@@ -42,7 +43,8 @@ impl Exchange {
 
 /// The steps of an exchange, in their order.
 pub(crate) trait Steps: Send {
-    /// Whether the request may wait for a rebalance of its group, beyond the time limit for requests.
+    /// Whether the request may wait for a rebalance of its group, beyond the time limit for
+    /// requests.
     fn awaits_rebalance(&self) -> bool;
 
     /// Whether the response must be withheld once the client's session has ended.

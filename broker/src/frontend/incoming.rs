@@ -40,8 +40,8 @@ pub(crate) struct IncomingRequest {
 
 /// How to get the response to a request.
 pub(crate) enum Work {
-    /// Its handler carries it out. An error replaces a response that is too large, except in Kafka's protocol, which has no
-    /// errors for whole requests.
+    /// Its handler carries it out. An error replaces a response that is too large, except in
+    /// Kafka's protocol, which has no errors for whole requests.
     Begin(Exchange, Option<ErrorEncoder>),
     /// It cannot be carried out.
     Refuse(Failure, ErrorEncoder),

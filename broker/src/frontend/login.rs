@@ -1,7 +1,9 @@
-//! The messages of a login, in both protocols. They never reach `api`: the connection answers them itself.
+//! The messages of a login, in both protocols. They never reach `api`: the connection answers them
+//! itself.
 //!
-//! The native protocol has one request, `Authenticate`. Kafka's names the mechanism in `SaslHandshake`, and then sends the
-//! tokens in `SaslAuthenticate`, or after version 0 of the handshake as bare frames without a header.
+//! The native protocol has one request, `Authenticate`. Kafka's names the mechanism in
+//! `SaslHandshake`, and then sends the tokens in `SaslAuthenticate`, or after version 0 of the
+//! handshake as bare frames without a header.
 
 use bytes::Bytes;
 use thalweg_protocol::ErrorCode;
@@ -128,7 +130,8 @@ impl LoginRequest {
 }
 
 impl LoginResponder {
-    /// For a request that is not part of a login. Kafka's protocol has no error for a whole request.
+    /// For a request that is not part of a login. Kafka's protocol has no error for a whole
+    /// request.
     pub(crate) fn for_other(frontend: Frontend, frame: Bytes) -> Option<Self> {
         if frontend == Frontend::Kafka {
             return None;
@@ -137,7 +140,8 @@ impl LoginResponder {
         Some(Self::Native { api: Api::from_number(header.api), correlation: header.correlation })
     }
 
-    /// The response to a request that was carried out. `step` is empty for the choice of a mechanism.
+    /// The response to a request that was carried out. `step` is empty for the choice of a
+    /// mechanism.
     pub(crate) fn accept(self, step: &Step, mechanisms: &[&str]) -> IncomingRequest {
         let lifetime = step.session.as_ref().and_then(Session::lifetime);
         let lifetime_ms = lifetime.map(|time| u32::try_from(time.as_millis()).unwrap_or(u32::MAX));
@@ -169,8 +173,8 @@ impl LoginResponder {
         self.incoming(Vec::new(), chunks)
     }
 
-    /// The response to a failed login, if the client should get one. A bad token, too, is refused at once: kafkajs would take
-    /// the error challenge of RFC 7628 for a success.
+    /// The response to a failed login, if the client should get one. A bad token, too, is refused
+    /// at once: kafkajs would take the error challenge of RFC 7628 for a success.
     pub(crate) fn refuse(self, error: &LoginError, mechanisms: &[&str]) -> Option<IncomingRequest> {
         let (code, kafka_code) = match error {
             _ if error.is_temporary() => return None,

@@ -1,5 +1,5 @@
-//! Protocols: wire types to the calls of `api` and back. Also owns what exists in one protocol only, such as Kafka's fetch
-//! sessions.
+//! Protocols: wire types to the calls of `api` and back. Also owns what exists in one protocol
+//! only, such as Kafka's fetch sessions.
 
 mod codec;
 mod encoded_response;

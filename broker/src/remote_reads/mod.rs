@@ -1,4 +1,5 @@
-//! Continues in the store where a read of a tiered partition ends on the disk: for records, offsets by time, and searches.
+//! Continues in the store where a read of a tiered partition ends on the disk: for records, offsets
+//! by time, and searches.
 //!
 //! ```text
 //!     0             40              80
@@ -6,15 +7,16 @@
 //!     |-- store ----|-- disk, or the store after local damage --|
 //! ```
 //!
-//! Each read tries the disk first and takes the head afterwards. Local retention deletes only records that the head has, so
-//! a read that loses a race with that deletion finds its records in the store. Never waits in the read pool.
+//! Each read tries the disk first and takes the head afterwards. Local retention deletes only
+//! records that the head has, so a read that loses a race with that deletion finds its records in
+//! the store. Never waits in the read pool.
 //!
 //! 1. A fetch reads the disk first. If the offset is below the local start, or is damaged below the
 //!    remote end, `broker/partition/src/driver/partition/tier.rs` takes the head, and the result
 //!    names a remote read. Only the head decides that an offset is out of range. A follower sends
 //!    the consumer to the leader.
-//! 2. `records.rs` asks the cache (`broker/tiering/src/cache/driver.rs`). A hit gives batches of one
-//!    block, with the aborted transactions of the same object.
+//! 2. `records.rs` asks the cache (`broker/tiering/src/cache/driver.rs`). A hit gives batches of
+//!    one block, with the aborted transactions of the same object.
 //! 3. A miss gives no records, and starts a load that outlives the request. The other partitions
 //!    are served meanwhile. A fetch without any records waits up to 500 ms for the load, even if it
 //!    asked for less.

@@ -18,7 +18,8 @@ const LOOKUP_MAX: Duration = Duration::from_secs(10);
 /// The most batches in the store that [`records_end`] examines.
 const TRAILING_BATCHES_MAX: usize = 64;
 
-/// The answer to a query by time, of which `local` is the answer from the disk. `began` is the time of the request.
+/// The answer to a query by time, of which `local` is the answer from the disk. `began` is the time
+/// of the request.
 pub(crate) async fn find_offset(
     cache: Option<&Cache>,
     partition: &Partition,
@@ -56,8 +57,9 @@ pub(crate) async fn find_offset(
     Ok(remote.filter(|found| found.timestamp >= time).map_or(local, Found::from))
 }
 
-/// Like [`Partition::records_end`], but also passes the markers and aborted records just below the local start. They count as
-/// records until their block is loaded. May block on the disk, but never waits for the store.
+/// Like [`Partition::records_end`], but also passes the markers and aborted records just below the
+/// local start. They count as records until their block is loaded. May block on the disk, but never
+/// waits for the store.
 pub(crate) fn records_end(
     cache: Option<&Cache>,
     partition: &Partition,

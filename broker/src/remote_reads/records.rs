@@ -7,7 +7,8 @@ use thalweg_tiering::{Cache, CacheRead, Chain, Purpose};
 
 use crate::partition::{Fetched, Partition, PartitionError};
 
-/// Serves the remote read of `fetched` from the cache. After a cache miss, the read stays pending, and the load wakes `waker`.
+/// Serves the remote read of `fetched` from the cache. After a cache miss, the read stays pending,
+/// and the load wakes `waker`.
 pub(crate) fn fill(
     cache: Option<&Cache>,
     partition: &Partition,

@@ -1,4 +1,5 @@
-//! Asks the controller for what this broker's replicas still need after a restart, once the broker is unfenced.
+//! Asks the controller for what this broker's replicas still need after a restart, once the broker
+//! is unfenced.
 //!
 //! | replica | request |
 //! |---|---|
@@ -7,7 +8,8 @@
 //! | its folder is missing because the disk is a copy from before the folder was created | copy it from the leader |
 //! | its log has not opened for `heal_after_ms`, although its disk works | the same, while enough other replicas are in sync |
 //!
-//! A recovering replica that is not intact waits for a second log without a limit, and the operator is told.
+//! A recovering replica that is not intact waits for a second log without a limit, and the operator
+//! is told.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,7 +42,8 @@ pub struct AfterRestart {
     /// The metadata that was on the disk when this start began.
     stored: Arc<Image>,
     began: Monotonic,
-    /// The image for which requests were made last, and which of the [waits](Self::waits) had ended then.
+    /// The image for which requests were made last, and which of the [waits](Self::waits) had ended
+    /// then.
     answered: Option<(MetadataIndex, [bool; 2])>,
     /// The number of partitions for which the operator was last asked.
     blocked: usize,
@@ -50,14 +53,16 @@ pub struct AfterRestart {
     uncompared: BTreeSet<TopicPartition>,
 }
 
-/// A partition that has no leader until the logs of its recovering or unclean replicas are compared.
+/// A partition that has no leader until the logs of its recovering or unclean replicas are
+/// compared.
 struct Waiting<'a> {
     entry: &'a PartitionEntry,
     replica: Arc<Partition>,
 }
 
 impl AfterRestart {
-    /// `epoch` is that of this start's registration; `stored` is the metadata that it found on the disk.
+    /// `epoch` is that of this start's registration; `stored` is the metadata that it found on the
+    /// disk.
     pub fn new(epoch: BrokerEpoch, table: Arc<Table>, stored: Arc<Image>, now: Monotonic) -> Self {
         Self {
             epoch,
@@ -84,7 +89,8 @@ impl AfterRestart {
         let settled = self.table.watch_logs_settled();
         loop {
             let image = Arc::clone(&newest.borrow_and_update());
-            // A replica that this image adds is not open before, and a replica that it deposes may still grow.
+            // A replica that this image adds is not open before, and a replica that it deposes may
+            // still grow.
             let is_applied =
                 async { applied.wait_for(|it| *it >= image.index().get()).await.is_ok() };
             let mut is_done = tokio::time::timeout(PAUSE, is_applied).await == Ok(true);
@@ -110,14 +116,16 @@ impl AfterRestart {
         }
     }
 
-    /// The requests that are due. They are repeated only for another image, or after [`Self::failed`].
+    /// The requests that are due. They are repeated only for another image, or after
+    /// [`Self::failed`].
     pub fn due(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
         let (broker, broker_epoch) = (self.table.me(), self.epoch);
         let known = image.broker(broker).filter(|it| it.epoch == broker_epoch);
         let ended = self.waits(image, now).map(|left| left.is_zero());
         let [has_waited, may_heal] = ended;
         let state = Some((image.index(), ended));
-        // The request that unfences this broker must come first: it names the logs that lack records.
+        // The request that unfences this broker must come first: it names the logs that lack
+        // records.
         if known.is_none_or(|it| it.fenced || it.stopping) || self.answered == state {
             return Vec::new();
         }
@@ -208,8 +216,9 @@ impl AfterRestart {
         Some(ControllerRequest::Elect { partitions, leader: me, unclean: false })
     }
 
-    /// Whether a loss of records would have left a trace: the broker stopped cleanly or its page cache survived, and recovery
-    /// truncated nothing. An earlier start that was never compared may have removed such a trace.
+    /// Whether a loss of records would have left a trace: the broker stopped cleanly or its page
+    /// cache survived, and recovery truncated nothing. An earlier start that was never compared may
+    /// have removed such a trace.
     fn is_intact(&self, replica: &Partition) -> bool {
         if planted(Defect::TrustUncomparedLog) {
             return true;
@@ -220,7 +229,8 @@ impl AfterRestart {
             && before.is_some_and(|entry| !entry.recovering.contains(&self.table.me()))
     }
 
-    /// The replicas whose folders were created after the copy was taken from which this broker runs, and that have a leader.
+    /// The replicas whose folders were created after the copy was taken from which this broker
+    /// runs, and that have a leader.
     fn newer_than_disk(&self, image: &Image) -> Vec<(TopicPartition, LeaderEpoch)> {
         let me = self.table.me();
         let directory = |entry: &PartitionEntry| {
@@ -232,7 +242,8 @@ impl AfterRestart {
             let id = directory(entry)?;
             let mut directories = self.table.directories().iter();
             let dir = directories.find(|it| it.dir().directory_id() == id)?.dir();
-            // A copy that was taken since the last start has the right mark, but its metadata lacks the replica, too.
+            // A copy that was taken since the last start has the right mark, but its metadata lacks
+            // the replica, too.
             let was_known = self.stored.partition(at).is_some_and(|it| directory(it).is_some());
             let is_copied = ![me, BrokerId::NONE].contains(&entry.leader)
                 && (older_copies.contains(&id) || !was_known)

@@ -5,9 +5,9 @@
 //! [jobs](Job), which run on another thread. So no election waits for the folder of another log.
 //! Synchronous: the driver supplies the images, runs the jobs and sends the requests.
 //!
-//! Invariants: images without this start's registration are ignored; a folder is created only for a replica that never
-//! had a directory, or when the controller has ordered a new one; nothing is appended to a replica before its directory
-//! is committed.
+//! Invariants: images without this start's registration are ignored; a folder is created only for a
+//! replica that never had a directory, or when the controller has ordered a new one; nothing is
+//! appended to a replica before its directory is committed.
 
 mod backlog;
 mod changes;
@@ -57,7 +57,8 @@ pub struct AssignmentOptions {
     pub isr_requests: Arc<dyn IsrRequests>,
     /// Receives the synced ends of followers.
     pub follower_events: Arc<dyn FollowerEvents>,
-    /// The maximum number of logs that are opened or created concurrently. With 1, no thread is started.
+    /// The maximum number of logs that are opened or created concurrently. With 1, no thread is
+    /// started.
     pub threads_max: usize,
 }
 
@@ -70,7 +71,8 @@ impl AssignmentOptions {
         let defaults = if topic.internal { &defaults.for_internal_topics() } else { defaults };
         let mut config = TopicConfig::resolve(defaults, &topic.configs);
         if topic.internal {
-            // The save of a queue is one record of up to 1 MiB, and a refused append reloads its whole shard.
+            // The save of a queue is one record of up to 1 MiB, and a refused append reloads its
+            // whole shard.
             config.max_message_bytes =
                 config.max_message_bytes.max(TopicConfig::default().max_message_bytes);
         }
@@ -93,17 +95,19 @@ pub struct Assignment {
     defaults: TopicOverrides,
     /// Replicas with a folder, whose directory is not committed yet.
     created: BTreeMap<TopicPartition, OpenLog>,
-    /// Replicas that could not be created yet, for example because a disk is full, or whose role could not be changed yet,
-    /// because a disk hangs.
+    /// Replicas that could not be created yet, for example because a disk is full, or whose role
+    /// could not be changed yet, because a disk hangs.
     pending: BTreeSet<TopicPartition>,
-    /// Lost partitions of groups that the operator gives up, until the controller has ordered new ones.
+    /// Lost partitions of groups that the operator gives up, until the controller has ordered new
+    /// ones.
     lost_groups: BTreeSet<TopicPartition>,
     /// The replicas that were on this broker's former disks when it started with other ones.
     former_replicas: BTreeSet<TopicPartition>,
     backlog: Backlog,
     /// `None` while a job has them, so only one job runs at a time.
     folders: Option<Folders>,
-    /// The replicas whose leader has changed since [`Assignment::take_followed`], with the new leader.
+    /// The replicas whose leader has changed since [`Assignment::take_followed`], with the new
+    /// leader.
     followed: Vec<(TopicPartition, BrokerId)>,
     /// Changes to log when the image was applied.
     changes: Changes,
@@ -148,8 +152,8 @@ impl Assignment {
         if !self.is_registered {
             let was_removed = registered.is_none() && !self.done.is_empty();
             if was_removed || registered > Some(epoch) {
-                // The cluster has removed this broker, or another process has registered as it. Records that this one
-                // acknowledged from now on would be lost.
+                // The cluster has removed this broker, or another process has registered as it.
+                // Records that this one acknowledged from now on would be lost.
                 self.options.table.online().iter().for_each(|partition| partition.resign());
             }
             return None;
@@ -273,8 +277,8 @@ impl Assignment {
         requests.into_iter().flatten().collect()
     }
 
-    /// A log in a journal keeps its file open, so the directories share the limit of open files. A quarter stays
-    /// for reads, which would otherwise open and map a file each time.
+    /// A log in a journal keeps its file open, so the directories share the limit of open files. A
+    /// quarter stays for reads, which would otherwise open and map a file each time.
     fn journal_limits(&self, dir: &LogDir) -> JournalLimits {
         let pinned_max = dir.open_files().counts().open_max * 3 / 4;
         let logs_max = pinned_max / self.options.table.directories().len();
@@ -289,8 +293,8 @@ impl Assignment {
             || self.to_copy_again(&self.done).is_some()
     }
 
-    /// The replicas whose leader has changed since the last call, with the broker from which to fetch now, or
-    /// [`BrokerId::NONE`]. Includes newer epochs of the same leader.
+    /// The replicas whose leader has changed since the last call, with the broker from which to
+    /// fetch now, or [`BrokerId::NONE`]. Includes newer epochs of the same leader.
     pub fn take_followed(&mut self) -> Vec<(TopicPartition, BrokerId)> {
         std::mem::take(&mut self.followed)
     }
@@ -374,7 +378,8 @@ impl Assignment {
         }
     }
 
-    /// Counts the election of this broker, or changes of the ISR that it leads, since the previous image.
+    /// Counts the election of this broker, or changes of the ISR that it leads, since the previous
+    /// image.
     fn count_changes(&mut self, wanted: &Wanted) {
         let Wanted { at, entry, .. } = wanted;
         let metrics = &self.options.metrics.replication;
@@ -408,7 +413,8 @@ impl Assignment {
         metrics.left.increment(missing(&before.isr, &entry.isr));
     }
 
-    /// Applies `synced` before the roles of the same image, so that a new leader does not commit by the old setting.
+    /// Applies `synced` before the roles of the same image, so that a new leader does not commit by
+    /// the old setting.
     fn require_syncs(&self, topic: &Topic) {
         if self.settings(topic).durability != Durability::Synced {
             return;
@@ -428,8 +434,9 @@ impl Assignment {
         for entry in &topic.partitions {
             let at = TopicPartition::new(topic.id, entry.index);
             let Ok(partition) = self.options.table.get(at) else { continue };
-            // A replica that is about to be rebuilt, or whose disk hung, may still lead an earlier epoch. With another
-            // durability it could commit records that the next leader need not have.
+            // A replica that is about to be rebuilt, or whose disk hung, may still lead an earlier
+            // epoch. With another durability it could commit records that the next leader need not
+            // have.
             if partition.leads_in(LeaderEpoch::FIRST) && !partition.leads_in(entry.leader_epoch) {
                 partition.resign();
             }

@@ -2,7 +2,8 @@
 
 use crate::base::{Monotonic, Pauses};
 
-/// The first pause is short: after an election, the leader may learn its role slightly later than its followers.
+/// The first pause is short: after an election, the leader may learn its role slightly later than
+/// its followers.
 const PAUSES: Pauses = Pauses::from_millis(20, 1_000);
 
 /// The consecutive failures of one kind of call, and the pause after the last failure.

@@ -1,4 +1,5 @@
-//! The throttle: the limit on the rate at which this broker copies the backlogs of its replicas, summed over all leaders.
+//! The throttle: the limit on the rate at which this broker copies the backlogs of its replicas,
+//! summed over all leaders.
 //!
 //! ```text
 //!     copied:      1 MiB                        1 MiB
@@ -15,7 +16,8 @@ use thalweg_protocol::BrokerId;
 use crate::base::Monotonic;
 use crate::cluster::Image;
 
-/// Up to this much unused time is credited to the next part. Otherwise the transfer time of each part would lower the rate.
+/// Up to this much unused time is credited to the next part. Otherwise the transfer time of each
+/// part would lower the rate.
 const SAVED_MAX: Duration = Duration::from_millis(200);
 
 /// The number of parts that are requested in a second.
@@ -60,14 +62,16 @@ impl CatchUpRate {
         Self { configured, limit: Mutex::new(Limit::new(configured)) }
     }
 
-    /// Adopts the limit that an image has for broker `me`. The limit of Kafka's tools applies only while replicas move here.
+    /// Adopts the limit that an image has for broker `me`. The limit of Kafka's tools applies only
+    /// while replicas move here.
     pub fn adopt(&self, image: &Image, me: BrokerId) {
         let is_target = || image.moves().any(|(_, partition, _)| partition.is_added(me));
         let of_moves = image.settings().move_rate(me).filter(|_| is_target());
         self.set(of_moves.or(image.settings().catch_up_rate()).unwrap_or(self.configured));
     }
 
-    /// A new limit also ends the current pause, which may last for hours after a limit that was far too low.
+    /// A new limit also ends the current pause, which may last for hours after a limit that was far
+    /// too low.
     fn set(&self, bytes_per_second: u64) {
         let mut limit = self.limit.locked();
         if limit.bytes_per_second != bytes_per_second {

@@ -28,8 +28,8 @@ use crate::partition::{Follower, Member, Table};
 /// The timeout of one request to the controller.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The maximum number of logs that are opened or created concurrently. They mostly wait for the disk, which completes
-/// concurrent syncs together.
+/// The maximum number of logs that are opened or created concurrently. They mostly wait for the
+/// disk, which completes concurrent syncs together.
 const THREADS_MAX: usize = 16;
 
 /// The maximum number of logs that one job creates, opens or removes. They share their syncs, and
@@ -132,7 +132,8 @@ impl AssignmentDriver {
         Self { broker, assignment, metadata, fetchers, catch_up, assigning, assigns_again }
     }
 
-    /// Opens every partition that the current image assigns to this broker, and creates missing ones. Blocks.
+    /// Opens every partition that the current image assigns to this broker, and creates missing
+    /// ones. Blocks.
     pub(crate) fn open_all(&mut self, runtime: &Handle) {
         self.apply_with_job();
         if let Some(assigning) = self.assigning.take() {
@@ -228,8 +229,8 @@ impl AssignmentDriver {
     }
 }
 
-/// Commits the directories of new replicas. Failed requests are repeated later. A refused replica was deleted or has another
-/// leader epoch meanwhile, which the next image shows.
+/// Commits the directories of new replicas. Failed requests are repeated later. A refused replica
+/// was deleted or has another leader epoch meanwhile, which the next image shows.
 fn submit(metadata: MetadataHandle, requests: Vec<ControllerRequest>) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         for request in requests {

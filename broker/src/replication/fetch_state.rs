@@ -1,8 +1,9 @@
-//! The state machine of a follower: which data to fetch from one leader broker, and how to handle its responses.
+//! The state machine of a follower: which data to fetch from one leader broker, and how to handle
+//! its responses.
 //!
-//! A plain value, one for each lane to a leader. The driver sends the fetches from [`FetchState::next`], passes responses
-//! to [`FetchState::answered`], executes the returned steps, and reports their results. Does not read clocks, open
-//! files or send anything.
+//! A plain value, one for each lane to a leader. The driver sends the fetches from
+//! [`FetchState::next`], passes responses to [`FetchState::answered`], executes the returned steps,
+//! and reports their results. Does not read clocks, open files or send anything.
 //!
 //! ```text
 //!     due       -> told      : a fetch contains its position; the leader responds once there is something new
@@ -11,8 +12,8 @@
 //!     executing -> paused    : refused, or the log could not be changed; due again after a pause
 //! ```
 //!
-//! Invariants: a position is sent only if the leader does not know it; a failing partition delays no other; a response
-//! to an older leader epoch changes nothing.
+//! Invariants: a position is sent only if the leader does not know it; a failing partition delays
+//! no other; a response to an older leader epoch changes nothing.
 
 mod answers;
 mod backlog;
@@ -41,7 +42,8 @@ use crate::partition::{
     delete_as_leaders,
 };
 
-/// The maximum number of concurrent fetches: one that waits at the leader, and one that ends its wait.
+/// The maximum number of concurrent fetches: one that waits at the leader, and one that ends its
+/// wait.
 pub(super) const OUTSTANDING_MAX: usize = 2;
 
 /// Limits for each fetch.
@@ -77,10 +79,12 @@ pub enum FollowerStep {
     Delete { epoch: LeaderEpoch, log_start: Offset, is_copy_refused: bool },
     /// Truncate to the point where the histories diverge.
     Truncate(LeaderEpoch, EpochEnd),
-    /// Delete everything and continue at this offset, with the leader's state for the records below.
+    /// Delete everything and continue at this offset, with the leader's state for the records
+    /// below.
     StartOver(LeaderEpoch, Offset, Bytes),
-    /// Continue after a range that is damaged on the leader's disk. The driver first asks the other followers for the
-    /// records. Only if none has them is this step executed, which marks them as lost.
+    /// Continue after a range that is damaged on the leader's disk. The driver first asks the other
+    /// followers for the records. Only if none has them is this step executed, which marks them as
+    /// lost.
     Repair(LeaderEpoch, DamagedRange),
     /// Stop and report: the leader has other bytes at the same offsets and epochs.
     Halt(LeaderEpoch),
@@ -133,8 +137,8 @@ pub struct FetchState {
     allowance: Allowance,
     /// The bytes of backlogs that were received and not yet charged to the throttle.
     backlog_bytes: u64,
-    /// Until this time a log that has just caught up may fall behind again before it joins the ISR. The follower would not learn
-    /// of that from a fetch that allows no old records.
+    /// Until this time a log that has just caught up may fall behind again before it joins the ISR.
+    /// The follower would not learn of that from a fetch that allows no old records.
     joining_until: Monotonic,
     sync_wait: SyncWait,
     /// Synced ends that neither a fetch nor a report has contained yet.
@@ -146,8 +150,8 @@ pub struct FetchState {
 #[derive(Debug)]
 struct Followed {
     position: ReplicaPosition,
-    /// The position that the leader knows, and the fetch that contained it. `None` after the leader has responded with
-    /// more than its offsets.
+    /// The position that the leader knows, and the fetch that contained it. `None` after the leader
+    /// has responded with more than its offsets.
     last_sent: Option<(u32, ReplicaPosition)>,
     leader_high_watermark: Offset,
     backlog: Backlog,
@@ -182,8 +186,8 @@ impl Followed {
 }
 
 impl FetchState {
-    /// Starts without partitions. `session` must be higher than those of all previous states of this incarnation for
-    /// the same broker and lane.
+    /// Starts without partitions. `session` must be higher than those of all previous states of
+    /// this incarnation for the same broker and lane.
     pub fn new(me: Follower, session: u64, options: FetchOptions) -> Self {
         Self {
             me,
@@ -231,8 +235,8 @@ impl FetchState {
         self.due.remove(&at);
     }
 
-    /// Whether to send the next fetch although another one is waiting at the leader, which then responds to that one.
-    /// After an election, producers wait for the followers.
+    /// Whether to send the next fetch although another one is waiting at the leader, which then
+    /// responds to that one. After an election, producers wait for the followers.
     pub fn is_urgent(&self) -> bool {
         self.is_urgent && self.outstanding.len() < OUTSTANDING_MAX
     }
@@ -243,7 +247,8 @@ impl FetchState {
         if is_due || self.is_urgent() { self.next(now) } else { None }
     }
 
-    /// The report to send after the fetch that is [due](Self::due): the synced ends for which no fetch is in sight.
+    /// The report to send after the fetch that is [due](Self::due): the synced ends for which no
+    /// fetch is in sight.
     pub fn report(&mut self, now: Monotonic) -> Option<ReplicaSynced> {
         if self.unreported.is_empty() || now < self.sync_wait.until() {
             return None;
@@ -291,7 +296,8 @@ impl FetchState {
         Some(fetch)
     }
 
-    /// The time from which a fetch may be [due](Self::due) again, after a pause of the broker or the wait for a sync.
+    /// The time from which a fetch may be [due](Self::due) again, after a pause of the broker or
+    /// the wait for a sync.
     pub fn paused_until(&self) -> Monotonic {
         self.broker.until().max(self.sync_wait.until())
     }
@@ -315,8 +321,9 @@ impl FetchState {
         self.options.bytes_max + self.catch_up.part_bytes().saturating_sub(FIRST_PART_BYTES)
     }
 
-    /// Exempts logs that have copied their backlogs, and have to overtake the producers now. They share one limit of the fetch
-    /// with the other logs, so they get large parts at once, but still pause while another log has a backlog.
+    /// Exempts logs that have copied their backlogs, and have to overtake the producers now. They
+    /// share one limit of the fetch with the other logs, so they get large parts at once, but still
+    /// pause while another log has a backlog.
     fn allowance_in_force(&self, now: Monotonic) -> Allowance {
         if self.allowance == Allowance::UNLIMITED {
             return self.allowance;
@@ -371,8 +378,8 @@ impl FetchState {
         !self.behind.is_empty()
     }
 
-    /// The largest number of missing committed records of a partition, and the longest time for which one has lacked
-    /// some.
+    /// The largest number of missing committed records of a partition, and the longest time for
+    /// which one has lacked some.
     pub fn lag(&self, now: Monotonic) -> Lag {
         let missing = |at: &TopicPartition| {
             let followed = self.partitions.get(at)?;

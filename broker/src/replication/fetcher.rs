@@ -1,4 +1,5 @@
-//! The task that copies logs from one leader broker: sends the fetches of [`FetchState`], and executes its steps.
+//! The task that copies logs from one leader broker: sends the fetches of [`FetchState`], and
+//! executes its steps.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +25,8 @@ use crate::partition::{
 };
 use crate::transport::PeerError;
 
-/// While a log is behind, responses from this size on are appended on a blocking thread. They follow
-/// each other without a gap, and would keep a worker from its clients.
+/// While a log is behind, responses from this size on are appended on a blocking thread. They
+/// follow each other without a gap, and would keep a worker from its clients.
 const BLOCKING_BYTES_MIN: usize = 128 * 1024;
 
 /// The shortest interval in which a lag is measured, which visits every log that is behind.
@@ -214,7 +215,8 @@ impl Fetcher {
         self.executed(partition, halts, done);
     }
 
-    /// Deletes the same records as the leaders, in all logs together: retention may affect hundreds.
+    /// Deletes the same records as the leaders, in all logs together: retention may affect
+    /// hundreds.
     async fn delete(&mut self, deletions: Vec<Deletion>) {
         if deletions.is_empty() {
             return;

@@ -9,16 +9,16 @@ use crate::cluster::MetadataHandle;
 use crate::metrics::{Metrics, amount};
 use crate::partition::{FollowerStatus, Table};
 
-/// Registers a function that counts voters, and partitions without a leader or with missing in-sync replicas, before each
-/// rendering.
+/// Registers a function that counts voters, and partitions without a leader or with missing in-sync
+/// replicas, before each rendering.
 pub(super) fn show_figures(
     metadata: &MetadataHandle,
     metrics: &Arc<Metrics>,
     table: &Arc<Table>,
     clock: &Arc<dyn Clock>,
 ) {
-    // Use weak references: the metrics must keep neither themselves nor the logs alive. The subscription does not keep
-    // the metadata's worker alive either.
+    // Use weak references: the metrics must keep neither themselves nor the logs alive. The
+    // subscription does not keep the metadata's worker alive either.
     let (image, counts) = (metadata.subscribe(), Arc::downgrade(&metrics.replication));
     let (table, clock) = (Arc::downgrade(table), Arc::clone(clock));
     metrics.before_render(move || {
@@ -47,8 +47,8 @@ pub(super) fn show_figures(
     });
 }
 
-/// The number of members of the ISR without lagging ones. These stay in the ISR if too few members would be left, and
-/// all writes wait for them.
+/// The number of members of the ISR without lagging ones. These stay in the ISR if too few members
+/// would be left, and all writes wait for them.
 fn count_in_sync(isr: &[BrokerId], followers: &[FollowerStatus]) -> usize {
     let lagging = followers.iter().filter(|it| it.is_lagging && isr.contains(&it.broker));
     isr.len() - lagging.count()

@@ -6,8 +6,9 @@
 //!     damaged  -> intact  : repaired, copied again, or deleted; the preferred replica leads again a little later
 //! ```
 //!
-//! A damaged member of the ISR stays in it: all its other records remain a copy, also for the repair of other replicas.
-//! A replica that a bug has taken offline is not repaired, but its leadership is handed over.
+//! A damaged member of the ISR stays in it: all its other records remain a copy, also for the
+//! repair of other replicas. A replica that a bug has taken offline is not repaired, but its
+//! leadership is handed over.
 //!
 //! Invariant: a replica has at most one running job, an attempt or an election, and keeps its case
 //! until that job ends. Two repairs of one log would write the same file.
@@ -39,10 +40,12 @@ const LOOK: Duration = Duration::from_millis(250);
 /// The longest pause between two attempts.
 const PAUSE_MAX: Duration = Duration::from_secs(8);
 
-/// The maximum number of concurrent attempts; further replicas wait. A broken disk may have damaged thousands.
+/// The maximum number of concurrent attempts; further replicas wait. A broken disk may have damaged
+/// thousands.
 const RUNNING_MAX: usize = 64;
 
-/// A repaired replica gets its leadership back after this time without new damage. Readers often find more soon.
+/// A repaired replica gets its leadership back after this time without new damage. Readers often
+/// find more soon.
 const HAND_BACK_AFTER: Duration = Duration::from_secs(10);
 
 /// A replica that is damaged, or waits to get its leadership back.
@@ -124,7 +127,8 @@ impl Healer {
         candidates
     }
 
-    /// Has another in-sync replica elected. Tries them in turn, because the same bug may stop the first one.
+    /// Has another in-sync replica elected. Tries them in turn, because the same bug may stop the
+    /// first one.
     fn look_at_offline(&mut self, partition: Arc<Partition>, now: Monotonic) {
         let case = self.cases.entry(partition.at()).or_default();
         if case.is_running || now < case.next_attempt || self.running.len() >= RUNNING_MAX {
@@ -178,7 +182,8 @@ impl Healer {
         self.start(partition, attempt.run());
     }
 
-    /// Does not wait for an attempt to end: repairs rewrite one segment at a time, so that may take hours.
+    /// Does not wait for an attempt to end: repairs rewrite one segment at a time, so that may take
+    /// hours.
     fn join_if_needed(&self, partition: &Partition) {
         let (image, at) = (self.repairer.metadata.image(), partition.at());
         if let Some((topic, entry)) = image.topic(at.topic).zip(image.partition(at))

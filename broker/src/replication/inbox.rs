@@ -9,7 +9,8 @@ use tokio::sync::Notify;
 
 use super::messages::SyncedEnd;
 
-/// The events for a fetcher. Bounded by the number of partitions, because a later entry replaces an earlier one.
+/// The events for a fetcher. Bounded by the number of partitions, because a later entry replaces an
+/// earlier one.
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
     updates: Mutex<Updates>,

@@ -1,4 +1,5 @@
-//! Sends the ISR proposals of all partitions led here to the controller, in batches, with one request at a time.
+//! Sends the ISR proposals of all partitions led here to the controller, in batches, with one
+//! request at a time.
 //!
 //! ```text
 //!     proposed -> asked   : no other request is running
@@ -6,8 +7,8 @@
 //!     asked    -> proposed: no response; repeated after a pause, unless the leader has made a newer proposal
 //! ```
 //!
-//! A leader repeats a proposal until an image completes it, and waits for a second before it proposes a rejected
-//! replica again.
+//! A leader repeats a proposal until an image completes it, and waits for a second before it
+//! proposes a rejected replica again.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +42,8 @@ fn change(partition: TopicPartition, proposal: &IsrProposal) -> IsrChange {
     }
 }
 
-/// The waiting proposals. Does not read a clock or send anything. Bounded by the number of partitions led here.
+/// The waiting proposals. Does not read a clock or send anything. Bounded by the number of
+/// partitions led here.
 #[derive(Debug)]
 pub struct IsrReporter {
     proposed: IsrBatch,

@@ -13,8 +13,8 @@ use crate::cluster::MetadataHandle;
 use crate::cluster::request::ChangeIsr;
 use crate::partition::{IsrProposal, IsrRequests, Member};
 
-/// The timeout of one request. Keep it short: while a replica that has stopped fetching is in the ISR, the high
-/// watermark does not advance.
+/// The timeout of one request. Keep it short: while a replica that has stopped fetching is in the
+/// ISR, the high watermark does not advance.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The proposals of all leaders on this broker.

@@ -1,7 +1,8 @@
 //! The leader's side of replication: one session for each lane of each following broker.
 //!
-//! A session stores the position of each follower's log, so that a fetch contains only changed positions. Appends add
-//! their partitions to a queue of the session, so that a fetch checks only these: idle partitions cost nothing.
+//! A session stores the position of each follower's log, so that a fetch contains only changed
+//! positions. Appends add their partitions to a queue of the session, so that a fetch checks only
+//! these: idle partitions cost nothing.
 //!
 //! ```text
 //!     none -> open   : a fetch with sequence 0, of a newer incarnation or with a higher number than the last session
@@ -9,9 +10,11 @@
 //!     open -> closed : a newer session in the lane, or a newer incarnation; or too many sessions
 //! ```
 //!
-//! A fetch waits for records, not for the high watermark, which is sent with the next records, or alone after a while.
+//! A fetch waits for records, not for the high watermark, which is sent with the next records, or
+//! alone after a while.
 //!
-//! Invariant: the fetches of one lane are processed in the order in which they were sent. Late ones are refused.
+//! Invariant: the fetches of one lane are processed in the order in which they were sent. Late ones
+//! are refused.
 
 mod follower_logs;
 mod open_fetch;
@@ -82,8 +85,9 @@ impl LeaderSessions {
         Self { table, sessions: Mutex::default() }
     }
 
-    /// Starts a fetch: records the follower's positions, and responds immediately if there is something to send. With
-    /// [`Reads::Cached`] it does not wait for the disk, but the open fetch may have to.
+    /// Starts a fetch: records the follower's positions, and responds immediately if there is
+    /// something to send. With [`Reads::Cached`] it does not wait for the disk, but the open fetch
+    /// may have to.
     pub fn begin(
         &self,
         fetch: &ReplicaFetch,
@@ -113,7 +117,8 @@ impl LeaderSessions {
         }
     }
 
-    /// The session of the fetch, or a new one if the fetch starts one. `None` if it belongs to no open session.
+    /// The session of the fetch, or a new one if the fetch starts one. `None` if it belongs to no
+    /// open session.
     fn session(
         &self,
         fetch: &ReplicaFetch,

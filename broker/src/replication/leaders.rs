@@ -14,11 +14,11 @@ use crate::transport::PeerError;
 
 /// Sends the requests of followers to the brokers that lead.
 ///
-/// Requests in one lane arrive in the order of the calls, or not at all. The implementation ends each call at its own
-/// deadline, which for a fetch starts at the end of its `wait_max`.
+/// Requests in one lane arrive in the order of the calls, or not at all. The implementation ends
+/// each call at its own deadline, which for a fetch starts at the end of its `wait_max`.
 pub trait Leaders: Debug + Send + Sync + 'static {
-    /// Fetches the data that the follower lacks. At most two fetches in each lane run concurrently: the second one
-    /// ends the wait of the first.
+    /// Fetches the data that the follower lacks. At most two fetches in each lane run concurrently:
+    /// the second one ends the wait of the first.
     fn fetch(
         &self,
         leader: BrokerId,
@@ -32,8 +32,8 @@ pub trait Leaders: Debug + Send + Sync + 'static {
         read: ReplicaRead,
     ) -> BoxFuture<'_, Result<Option<Bytes>, PeerError>>;
 
-    /// Reports to `leader` the synced ends of the follower, even while a fetch is waiting. The next fetch compensates
-    /// for a lost report.
+    /// Reports to `leader` the synced ends of the follower, even while a fetch is waiting. The next
+    /// fetch compensates for a lost report.
     fn synced(
         &self,
         leader: BrokerId,

@@ -1,4 +1,5 @@
-//! Reports this broker's logs to the controller, which needs them before it elects one of the replicas.
+//! Reports this broker's logs to the controller, which needs them before it elects one of the
+//! replicas.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,8 +22,8 @@ pub struct LogReports {
 }
 
 impl LogReports {
-    /// Checks logs that were just opened. Call it early: the checkpoints that describe their former content are soon
-    /// replaced.
+    /// Checks logs that were just opened. Call it early: the checkpoints that describe their former
+    /// content are soon replaced.
     pub fn of_opened(broker: BrokerId, table: Arc<Table>) -> Self {
         let opened = table.online();
         let lacking = opened.iter().filter(|partition| lacks_records(partition));
@@ -30,11 +31,12 @@ impl LogReports {
         Self { broker, table, lacking }
     }
 
-    /// Reports replicas that are unclean or recovering, lack records, contain batches of a leader epoch that the image does not
-    /// know, or cannot be opened.
+    /// Reports replicas that are unclean or recovering, lack records, contain batches of a leader
+    /// epoch that the image does not know, or cannot be opened.
     ///
-    /// Only the first report after a start contains missing records, because a replica may have caught up since. A
-    /// single broker is never fenced and leads with the records that it has, because no other replica has more.
+    /// Only the first report after a start contains missing records, because a replica may have
+    /// caught up since. A single broker is never fenced and leads with the records that it has,
+    /// because no other replica has more.
     pub fn reports(&self, image: &Image, is_first: bool) -> Vec<ReplicaReport> {
         let is_fenced = image.broker(self.broker).is_some_and(|it| it.fenced);
         let report = |partition: Arc<Partition>| {
@@ -53,8 +55,8 @@ impl LogReports {
         reports
     }
 
-    /// Reports logs that cannot be opened, for example because a folder is missing, so that they are not elected. The
-    /// last electable replica is not reported, because its log may return.
+    /// Reports logs that cannot be opened, for example because a folder is missing, so that they
+    /// are not elected. The last electable replica is not reported, because its log may return.
     fn offline(&self, image: &Image) -> Vec<ReplicaReport> {
         let report = |(topic, entry): (&Arc<Topic>, &Arc<PartitionEntry>)| {
             let at = TopicPartition::new(topic.id, entry.index);
@@ -92,8 +94,9 @@ pub fn directory_trouble(table: &Table, known: &Broker, all_hang: bool) -> Direc
     (offline, troubled)
 }
 
-/// Whether committed or synced records are missing at the end of the log. In a directory that was considered intact, truncated
-/// batches count. Damage before the end does not: it hides no records from a comparison, and is repaired from other replicas.
+/// Whether committed or synced records are missing at the end of the log. In a directory that was
+/// considered intact, truncated batches count. Damage before the end does not: it hides no records
+/// from a comparison, and is repaired from other replicas.
 fn lacks_records(partition: &Partition) -> bool {
     let (dir, reader) = (partition.dir(), partition.reader());
     let is_cut = !reader.was_complete() && dir.last_stop() != LastStop::Unclean;

@@ -9,7 +9,8 @@ use thalweg_protocol::{DirectoryId, TopicPartition};
 use crate::cluster::{Image, Partition, Topic};
 use crate::partition::Table;
 
-/// The replicas whose disk, folder or log is missing or unusable. Complete once the logs of this start are open.
+/// The replicas whose disk, folder or log is missing or unusable. Complete once the logs of this
+/// start are open.
 ///
 /// A replica without a directory is not among them: its folder is still to be created.
 pub fn lost_replicas<'a>(
@@ -37,8 +38,9 @@ pub(crate) fn leaders_without_log(image: &Image, table: &Table) -> Vec<TopicPart
     waiting.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index)).collect()
 }
 
-/// The replicas that other brokers have, too, if this broker has started without every one of them: all its disks were exchanged.
-/// Empty if only some disks are missing. Call this before the broker creates folders.
+/// The replicas that other brokers have, too, if this broker has started without every one of them:
+/// all its disks were exchanged. Empty if only some disks are missing. Call this before the broker
+/// creates folders.
 pub fn replicas_on_former_disks(image: &Image, table: &Table) -> BTreeSet<TopicPartition> {
     let mut former = BTreeSet::new();
     for (topic, partition) in image.partitions().filter(|(_, it)| it.replicas.len() > 1) {

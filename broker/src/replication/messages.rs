@@ -9,9 +9,11 @@ use thalweg_storage::EpochEnd;
 use super::fetch_lane::FetchLane;
 use crate::partition::{DamagedRange, Follower, ReplicaPosition, ReplicaRecords};
 
-/// Requests the data that a follower lacks, for all partitions that it follows on one broker in one lane.
+/// Requests the data that a follower lacks, for all partitions that it follows on one broker in one
+/// lane.
 ///
-/// Fetches form a session: the first one contains the position of each partition, later ones only changed positions.
+/// Fetches form a session: the first one contains the position of each partition, later ones only
+/// changed positions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaFetch {
     /// The requesting broker.
@@ -52,7 +54,8 @@ pub struct FetchId {
 /// The response of a leader's broker to a [`ReplicaFetch`].
 #[derive(Clone, Debug, Default)]
 pub struct ReplicaFetched {
-    /// The broker does not know the session, or has missed one of its fetches. The follower must start another session.
+    /// The broker does not know the session, or has missed one of its fetches. The follower must
+    /// start another session.
     pub session_lost: bool,
     /// The partitions with news, each once.
     pub answers: Vec<(TopicPartition, ReplicaAnswer)>,
@@ -78,16 +81,18 @@ impl ReplicaFetched {
 pub enum ReplicaAnswer {
     /// The histories match: the records after the follower's log end, and the leader's offsets.
     Records(ReplicaRecords),
-    /// The histories differ: the follower must truncate, as described at [`HistoryCheck::Diverges`].
+    /// The histories differ: the follower must truncate, as described at
+    /// [`HistoryCheck::Diverges`].
     ///
     /// [`HistoryCheck::Diverges`]: crate::partition::HistoryCheck::Diverges
     Diverges(EpochEnd),
-    /// The leader has removed records or tombstones that the follower lacks, or the follower asks for a new copy. It
-    /// must delete its log and start over.
+    /// The leader has removed records or tombstones that the follower lacks, or the follower asks
+    /// for a new copy. It must delete its log and start over.
     StartOver {
         /// The offset at which it continues.
         at: Offset,
-        /// The state for the records below, as returned by [`Log::start_state`](thalweg_storage::Log::start_state).
+        /// The state for the records below, as returned by
+        /// [`Log::start_state`](thalweg_storage::Log::start_state).
         state: Bytes,
     },
     /// The epochs agree but the bytes do not: the follower must stop and report it.
@@ -103,7 +108,8 @@ pub enum ReplicaAnswer {
     },
 }
 
-/// Reports the synced ends of a follower between two of its fetches, so that a waiting fetch delays no acknowledgement.
+/// Reports the synced ends of a follower between two of its fetches, so that a waiting fetch delays
+/// no acknowledgement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaSynced {
     /// The reporting broker.
@@ -112,7 +118,8 @@ pub struct ReplicaSynced {
     pub ends: Vec<(TopicPartition, SyncedEnd)>,
 }
 
-/// Asks another replica for committed records that are damaged on the leader's disk or on the requesting broker's.
+/// Asks another replica for committed records that are damaged on the leader's disk or on the
+/// requesting broker's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaRead {
     /// The requesting broker.

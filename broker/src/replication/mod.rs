@@ -1,8 +1,9 @@
-//! Replication: applies the metadata image to the replicas of this broker, and copies logs from their leaders.
+//! Replication: applies the metadata image to the replicas of this broker, and copies logs from
+//! their leaders.
 //!
-//! Owns the order in which a replica is created: its folder is created and synced, its directory is committed to the
-//! metadata, and only then records may be appended. Followers pull: [`FetchState`] decides what to fetch from a
-//! leader's broker, whose [`LeaderSessions`] respond.
+//! Owns the order in which a replica is created: its folder is created and synced, its directory is
+//! committed to the metadata, and only then records may be appended. Followers pull: [`FetchState`]
+//! decides what to fetch from a leader's broker, whose [`LeaderSessions`] respond.
 //!
 //! Two threads apply the metadata, so that elections and writes do not wait while other logs are
 //! created, opened or deleted:

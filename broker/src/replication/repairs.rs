@@ -1,5 +1,5 @@
-//! Repairs a follower whose leader has a damaged log: copies the records from another follower, or marks them as lost
-//! if no replica has them.
+//! Repairs a follower whose leader has a damaged log: copies the records from another follower, or
+//! marks them as lost if no replica has them.
 //!
 //! If a replica that may have them does not respond, the repair waits and asks again. It also waits
 //! if compaction may have left other records there than the leader had. The leader then repairs its
@@ -44,8 +44,8 @@ pub(super) struct Repairs {
 }
 
 impl Repairs {
-    /// Adds a repair, which starts immediately or when others have ended. Each partition has at most one, because it
-    /// fetches nothing meanwhile.
+    /// Adds a repair, which starts immediately or when others have ended. Each partition has at
+    /// most one, because it fetches nothing meanwhile.
     pub(super) fn add(&mut self, repair: Repair, options: &FetcherOptions) {
         self.waiting.push_back(repair);
         self.start(options);

@@ -54,8 +54,9 @@ impl Sources {
         result
     }
 
-    /// The first batches in `range` that any replica has. A response does not say where a replica's damage ends, so a
-    /// binary search finds that. It misses records that have lost ones on both sides within the range.
+    /// The first batches in `range` that any replica has. A response does not say where a replica's
+    /// damage ends, so a binary search finds that. It misses records that have lost ones on both
+    /// sides within the range.
     pub(super) async fn first_in(&self, range: BadRange, options: &FetcherOptions) -> Search {
         let (mut lost, mut readable) = (range.from, range.next_good.plus(-1));
         let first = self.read(lost, options).await;

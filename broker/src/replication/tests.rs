@@ -1,5 +1,5 @@
-//! Two brokers that copy partitions from each other through [`FetchState`] and [`LeaderSessions`], with real logs on
-//! simulated disks, on the test's own thread.
+//! Two brokers that copy partitions from each other through [`FetchState`] and [`LeaderSessions`],
+//! with real logs on simulated disks, on the test's own thread.
 
 pub(crate) mod broker;
 mod compacted;

@@ -7,7 +7,8 @@ use thalweg_storage::LogDir;
 use crate::cluster::{DiskUsage, Image, Usage};
 use crate::partition::Table;
 
-/// The usage of this start of the broker, without the brokers that it cannot reach. Never touches a disk.
+/// The usage of this start of the broker, without the brokers that it cannot reach. Never touches a
+/// disk.
 pub fn measure_usage(table: &Table, image: &Image, incarnation: u64) -> Usage {
     let mut usage = Usage::new(table.me(), incarnation);
     usage.sync_median = sync_median(table);
@@ -30,7 +31,8 @@ pub(crate) fn sync_median(table: &Table) -> Option<Duration> {
     table.directories().iter().filter_map(|directory| directory.flusher().sync_median()).max()
 }
 
-/// The bytes that can be written to the directory before it becomes read-only. `None` if it is offline.
+/// The bytes that can be written to the directory before it becomes read-only. `None` if it is
+/// offline.
 pub(super) fn usable_bytes(dir: &LogDir) -> Option<u64> {
     let space = dir.last_space().filter(|_| !dir.is_offline())?;
     Some(space.free.saturating_sub(dir.free_bytes_min()))

@@ -1,10 +1,12 @@
-//! Serves `/healthz`, `/readyz`, `/can-stop` and `/metrics` over HTTP, and passes other paths to the HTTP API.
+//! Serves `/healthz`, `/readyz`, `/can-stop` and `/metrics` over HTTP, and passes other paths to
+//! the HTTP API.
 //!
 //! The port of `schema_registry.listen` passes all paths on.
 //!
-//! Owns one socket, by default on the loopback address. Its own paths change nothing, and everybody who can reach the
-//! address may see their data, unless `access.mode` demands a login. Limits connections, their idle time and concurrent
-//! renderings, so that clients cannot exhaust the broker.
+//! Owns one socket, by default on the loopback address. Its own paths change nothing, and everybody
+//! who can reach the address may see their data, unless `access.mode` demands a login. Limits
+//! connections, their idle time and concurrent renderings, so that clients cannot exhaust the
+//! broker.
 
 mod access;
 mod api;
@@ -48,7 +50,8 @@ pub(super) use crate::base::Readiness;
 use crate::config::TlsMode;
 use crate::metrics::{self, Metrics};
 
-/// A connection on which no byte moves for this time is closed. It is also the time for the head of a request.
+/// A connection on which no byte moves for this time is closed. It is also the time for the head of
+/// a request.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
 pub(super) struct Sources {
@@ -57,7 +60,8 @@ pub(super) struct Sources {
     /// Set when the broker has started.
     started: Arc<SetOnce<ClientService>>,
     rendering: Rendering,
-    /// The routes of the HTTP API and the console, and the limits of the clients with which they share the descriptors.
+    /// The routes of the HTTP API and the console, and the limits of the clients with which they
+    /// share the descriptors.
     pub(super) api: Option<(Router, Arc<Limits>)>,
     /// The setting that keeps these routes from being served.
     pub(super) api_refusal: Option<String>,

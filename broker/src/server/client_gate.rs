@@ -1,7 +1,8 @@
 //! Lets a sick broker turn its clients away, so that they look for their leaders elsewhere.
 //!
-//! Works from any thread: the threads that serve the connections may be blocked by a disk. Covers the data connections of
-//! clients, which include all of Kafka's. Control connections stay open, so that the broker can still be looked at.
+//! Works from any thread: the threads that serve the connections may be blocked by a disk. Covers
+//! the data connections of clients, which include all of Kafka's. Control connections stay open, so
+//! that the broker can still be looked at.
 
 use std::collections::HashMap;
 use std::net::Shutdown;
@@ -52,8 +53,9 @@ impl ClientGate {
         for socket in sockets.values() {
             let stream: &TcpStream = socket.as_ref().as_ref();
             let socket = SockRef::from(stream);
-            // End with a reset: behind a blocked port, an orderly end would wait for the acknowledgement of earlier data.
-            // Both calls fail only if the connection has ended already.
+            // End with a reset: behind a blocked port, an orderly end would wait for the
+            // acknowledgement of earlier data. Both calls fail only if the connection has ended
+            // already.
             drop(socket.set_linger(Some(Duration::ZERO)));
             drop(socket.shutdown(Shutdown::Both));
         }

@@ -1,4 +1,5 @@
-//! Drives the broker's [`GuardedClock`]: compares it with the other brokers, reports its pauses, and stores its state.
+//! Drives the broker's [`GuardedClock`]: compares it with the other brokers, reports its pauses,
+//! and stores its state.
 
 mod file;
 mod schedule;
@@ -28,7 +29,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// The time in which a jump is noticed, and the interval of the comparisons during a pause.
 const TICK: Duration = Duration::from_millis(500);
 
-/// The time for the other brokers to confirm the clock after a start. An earlier pause is not reported.
+/// The time for the other brokers to confirm the clock after a start. An earlier pause is not
+/// reported.
 const START_MAX: Duration = Duration::from_secs(30);
 
 /// The time for which an answer of the controller counts. An idle broker gets an answer every 10 s.
@@ -54,7 +56,8 @@ pub(super) struct ClockWatch {
     options: ClockWatchOptions,
     file: ClockFile,
     is_unsaved: Notify,
-    /// The last answer to a report of the usage. A controller of 0.3.0 tells its time in no other way.
+    /// The last answer to a report of the usage. A controller of 0.3.0 tells its time in no other
+    /// way.
     controller_time: Mutex<Option<(BrokerId, PeerTime)>>,
     differs_from_controller: AtomicBool,
 }

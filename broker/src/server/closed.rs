@@ -29,7 +29,8 @@ pub(super) enum Closed {
     /// The rest of a frame did not arrive in time.
     #[error("the rest of a frame did not arrive within {0:?}")]
     SlowFrame(Duration),
-    /// The handshake of TLS failed, one side has no TLS, or the client's certificate is no longer valid.
+    /// The handshake of TLS failed, one side has no TLS, or the client's certificate is no longer
+    /// valid.
     #[error("{0}")]
     Tls(String),
     #[error("login refused: {0}")]
@@ -52,7 +53,8 @@ pub(super) enum Closed {
         "evicted before its handshake: as many newer connections are open without one as limits.handshakes_max allows"
     )]
     MadeRoom,
-    /// A response was too large for the memory that clients leave, and its protocol has no error for that.
+    /// A response was too large for the memory that clients leave, and its protocol has no error
+    /// for that.
     #[error("{0}")]
     NoMemory(String),
     /// The unsent responses pin deleted segments whose space is needed.
@@ -65,8 +67,8 @@ pub(super) enum Closed {
     TurnedAway,
     #[error("the broker is stopping")]
     Stopping,
-    /// A produce request with `acks=none` failed, or a request came on a connection that its client has replaced. Only
-    /// closing the connection can report that.
+    /// A produce request with `acks=none` failed, or a request came on a connection that its client
+    /// has replaced. Only closing the connection can report that.
     #[error("a request without an answer failed: {0}")]
     Unanswerable(String),
 }

@@ -1,8 +1,8 @@
-//! One connection after its handshake: receives requests, begins them in their order, and sends each response when it is
-//! ready.
+//! One connection after its handshake: receives requests, begins them in their order, and sends
+//! each response when it is ready.
 //!
-//! One task does all of it, and reads nothing while too many requests or bytes are in flight. When the connection ends,
-//! requests that have begun are still carried out, but get no response.
+//! One task does all of it, and reads nothing while too many requests or bytes are in flight. When
+//! the connection ends, requests that have begun are still carried out, but get no response.
 
 mod inactivity;
 mod login;
@@ -60,7 +60,8 @@ const TURN_BYTES: usize = 256 * 1024;
 /// The most plaintext in one record of TLS.
 const TLS_RECORD_BYTES_MAX: usize = 16 * 1024;
 
-/// How soon to check again whether there is memory for another pending request. Other connections free it without notice.
+/// How soon to check again whether there is memory for another pending request. Other connections
+/// free it without notice.
 const MEMORY_CHECK_PERIOD: Duration = Duration::from_millis(100);
 
 /// The number of the next connection.
@@ -75,11 +76,13 @@ pub(super) struct Connection {
     frames: FrameReader,
     /// Memory for the frame that is being received.
     memory: FrameMemory,
-    /// When bytes were last received. No bytes are received while a complete frame waits, so this is its arrival.
+    /// When bytes were last received. No bytes are received while a complete frame waits, so this
+    /// is its arrival.
     arrived: Monotonic,
     /// When the last response was ready.
     responded: Monotonic,
-    /// The request that keeps others from beginning, such as one with a large compressed batch that is not appended yet.
+    /// The request that keeps others from beginning, such as one with a large compressed batch that
+    /// is not appended yet.
     blocking: Option<OpenRequest>,
     /// Empty whenever the connection waits.
     append_queue: AppendQueue,
@@ -176,8 +179,8 @@ impl Connection {
         self.stream.shared_socket()
     }
 
-    /// Serves the client until the connection has to end, and returns the reason. `invalidated` ends when the client's
-    /// certificate is no longer valid.
+    /// Serves the client until the connection has to end, and returns the reason. `invalidated`
+    /// ends when the client's certificate is no longer valid.
     pub(super) async fn serve(
         mut self,
         stop: &CancellationToken,
@@ -198,8 +201,8 @@ impl Connection {
     }
 
     async fn run(&mut self, stop: &CancellationToken) -> Result<Infallible, Closed> {
-        // Reset only after it has elapsed, or for an earlier deadline. A reset for every request would each time wake the
-        // thread that waits for the next timer.
+        // Reset only after it has elapsed, or for an earlier deadline. A reset for every request
+        // would each time wake the thread that waits for the next timer.
         let mut alarm = std::pin::pin!(sleep_until(self.deadline()));
         loop {
             let begun = self.begin_received(stop).await;
@@ -237,7 +240,8 @@ impl Connection {
                         return Err(Closed::Unanswerable(failure.message));
                     }
                     if finished.request.awaits_rebalance {
-                        // Otherwise the wait would count as time in which the client has not read the response.
+                        // Otherwise the wait would count as time in which the client has not read
+                        // the response.
                         self.inactivity.reset();
                     }
                     self.respond(finished.sequence, finished.request)?;
@@ -247,20 +251,24 @@ impl Connection {
                     self.metrics.sent_bytes.increment(written? as u64);
                     self.inactivity.reset();
                 }
-                // The requests behind a large compressed batch begin when it has been checked and appended.
+                // The requests behind a large compressed batch begin when it has been checked and
+                // appended.
                 progress = unblocked(&mut self.blocking), if self.blocking.is_some() => {
                     self.unblock(progress)?;
                 }
                 // A large frame is received only with memory from the budget of all connections.
                 () = self.memory.take(self.frames.announced_bytes()), if reads && !has_memory => {}
-                // Past the limits for requests in flight the client's bytes stay in the socket: that slows it down.
+                // Past the limits for requests in flight the client's bytes stay in the socket:
+                // that slows it down.
                 ready = reader.readable(), if reads && has_memory => {
                     ready?;
                     self.receive()?;
                 }
-                // The loop then begins no more requests, and ends when all responses have been sent.
+                // The loop then begins no more requests, and ends when all responses have been
+                // sent.
                 () = stop.cancelled(), if !stop.is_cancelled() => {}
-                // Closes the connection of a client that is idle, or that keeps memory or disk space by reading too slowly.
+                // Closes the connection of a client that is idle, or that keeps memory or disk
+                // space by reading too slowly.
                 () = alarm.as_mut() => self.check_deadlines()?,
             }
         }
@@ -272,23 +280,27 @@ impl Connection {
         by_login.or_else(|| stop.is_cancelled().then_some(Closed::Stopping))
     }
 
-    /// Avoids a wake-up for each packet of an incomplete frame: with TLS, librdkafka sends each record by itself.
+    /// Avoids a wake-up for each packet of an incomplete frame: with TLS, librdkafka sends each
+    /// record by itself.
     fn raise_low_watermark(&mut self) {
-        // Bytes below the watermark do not count as activity, so the frame's own deadline must come first.
+        // Bytes below the watermark do not count as activity, so the frame's own deadline must come
+        // first.
         if self.stream.is_encrypted() && self.limits.frame_max <= self.limits.idle_max {
-            // The stream may have taken most of a TLS record from the socket, and cannot decrypt it yet.
+            // The stream may have taken most of a TLS record from the socket, and cannot decrypt it
+            // yet.
             let taken_bytes = self.frames.buffered_bytes() + TLS_RECORD_BYTES_MAX;
             let awaited_bytes = self.frames.announced_bytes().saturating_sub(taken_bytes);
             self.low_watermark.raise(self.stream.socket(), awaited_bytes);
         }
     }
 
-    /// Receives what the socket has, and returns false if it has nothing. The buffer exists only while something is in it.
+    /// Receives what the socket has, and returns false if it has nothing. The buffer exists only
+    /// while something is in it.
     fn receive(&mut self) -> Result<bool, Closed> {
         self.low_watermark.lower(self.stream.socket())?;
         self.frames.reserve_frame();
-        // `try_read_buf` would ask the socket once more after a read that did not fill the buffer. This one knows that such a
-        // read has emptied the socket.
+        // `try_read_buf` would ask the socket once more after a read that did not fill the buffer.
+        // This one knows that such a read has emptied the socket.
         let Some(count) = self.stream.read_buf(self.frames.buffer()).now_or_never() else {
             return Ok(false);
         };
@@ -302,7 +314,8 @@ impl Connection {
         Ok(true)
     }
 
-    /// Receives more without waiting, if queued batches may share their write or their sync with the next request.
+    /// Receives more without waiting, if queued batches may share their write or their sync with
+    /// the next request.
     fn read_on(&mut self, stop: &CancellationToken) -> Result<bool, Closed> {
         let has_memory = self.memory.covers(self.frames.announced_bytes());
         if self.append_queue.is_empty() || !has_memory || stop.is_cancelled() {
@@ -333,7 +346,8 @@ impl Connection {
                 self.begin(frame)?;
             } else {
                 self.flush_appends();
-                // Boxed, so that the task of every connection does not grow by the state of a login.
+                // Boxed, so that the task of every connection does not grow by the state of a
+                // login.
                 Box::pin(self.screen(frame)).await?;
             }
             if self.blocking.is_none() {
@@ -351,8 +365,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Whether the limits allow another request. Unread responses count, too: otherwise a client that never reads would
-    /// decide how much memory its responses take.
+    /// Whether the limits allow another request. Unread responses count, too: otherwise a client
+    /// that never reads would decide how much memory its responses take.
     fn may_begin(&self) -> bool {
         let limits = &self.limits;
         let (mut count, mut bytes, mut copied_bytes) =
@@ -400,7 +414,8 @@ impl Connection {
     }
 
     fn check_deadlines(&mut self) -> Result<(), Closed> {
-        // While the client does not read, no more requests are received: the large buffer is not needed.
+        // While the client does not read, no more requests are received: the large buffer is not
+        // needed.
         self.frames.release();
         if self.unsent.pins_needed_space() {
             return Err(Closed::PinsDeleted(PINNED_MAX));

@@ -1,7 +1,8 @@
 //! The first request of a connection: who the client is, and what it opens the connection for.
 //!
-//! Until then a connection has little memory and a deadline. The first request of the native protocol is its handshake. Kafka's
-//! protocol has none: a valid header is enough, and the request itself is handled like all later ones.
+//! Until then a connection has little memory and a deadline. The first request of the native
+//! protocol is its handshake. Kafka's protocol has none: a valid header is enough, and the request
+//! itself is handled like all later ones.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -33,7 +34,8 @@ use crate::frontend::native::{Decoded, decode, encode_failure, encode_handshake}
 use crate::frontend::{ConnectionCodec, Frontend, IncomingRequest, RequestKind};
 use crate::metrics::{ClientMetrics, KafkaRequests, OpenConnection, TlsFailure};
 
-/// The start of the feature with which a broker tells other brokers the highest metadata version that it supports.
+/// The start of the feature with which a broker tells other brokers the highest metadata version
+/// that it supports.
 pub(super) const METADATA_VERSION_FEATURE: &str = "metadata-version-";
 
 /// Longer client names are truncated, because they appear in logs.
@@ -56,7 +58,8 @@ impl fmt::Display for Peer {
 pub(super) struct Greeting {
     /// Contains what has arrived behind the handshake request.
     pub(super) frames: FrameReader,
-    /// The correlation id of the handshake request, which has no response yet. `None` in Kafka's protocol.
+    /// The correlation id of the handshake request, which has no response yet. `None` in Kafka's
+    /// protocol.
     handshake: Option<u32>,
     pub(super) purpose: Purpose,
     pub(super) peer: Peer,
@@ -107,8 +110,8 @@ impl ClientUsage {
     }
 }
 
-/// Performs the handshake of TLS if the client begins one. Then waits for the handshake request, or for the header of a Kafka
-/// client's first request.
+/// Performs the handshake of TLS if the client begins one. Then waits for the handshake request, or
+/// for the header of a Kafka client's first request.
 pub(super) async fn greet(
     socket: TcpStream,
     address: SocketAddr,
@@ -155,7 +158,8 @@ async fn check_plain(
         return Ok(());
     }
     let reason = format!("the connection has no TLS, which the broker requires: {advice}");
-    // Kafka's protocol has no error for this. Its Java client would take an alert for a length, and run out of memory.
+    // Kafka's protocol has no error for this. Its Java client would take an alert for a length, and
+    // run out of memory.
     if let Some(correlation) = first.handshake {
         let failure = Failure::new(ErrorCode::TlsRequired, reason.clone());
         send_failure(stream, correlation, failure, listener).await?;
@@ -207,7 +211,8 @@ impl Greeting {
         Opened { codec, frames, response, peer, channel, admitted, usage, applicant }
     }
 
-    /// The response to the handshake, if there is one. It offers a login with `mechanisms`, or demands it.
+    /// The response to the handshake, if there is one. It offers a login with `mechanisms`, or
+    /// demands it.
     pub(super) fn response(
         &self,
         identity: &BrokerIdentity,

@@ -1,6 +1,8 @@
-//! The facts and the connections that the routes of the HTTP API and the console get from their broker.
+//! The facts and the connections that the routes of the HTTP API and the console get from their
+//! broker.
 //!
-//! The broker knows none of these routes. The program supplies them, and they use the cluster as clients do.
+//! The broker knows none of these routes. The program supplies them, and they use the cluster as
+//! clients do.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -52,15 +54,17 @@ impl HttpApi {
         self.listener.stop.child_token()
     }
 
-    /// The console's client at the OIDC provider, if the settings name that client. Waits until this broker has started.
+    /// The console's client at the OIDC provider, if the settings name that client. Waits until
+    /// this broker has started.
     pub async fn console_client(&self) -> Option<&ConsoleClient> {
         self.listener.clients.wait().await.services.auth.authenticator.console_client()
     }
 
-    /// Opens a stream, with TLS where it is needed, to the broker that advertises `address`. Waits until this broker has started.
+    /// Opens a stream, with TLS where it is needed, to the broker that advertises `address`. Waits
+    /// until this broker has started.
     ///
-    /// `logs_in` promises that the client logs in with a password or token. Only then may the stream have this broker's
-    /// certificate, which would otherwise name the client's user.
+    /// `logs_in` promises that the client logs in with a password or token. Only then may the
+    /// stream have this broker's certificate, which would otherwise name the client's user.
     pub async fn connect(&self, address: &str, logs_in: bool) -> io::Result<Stream> {
         let wanted: Address = address.parse().map_err(io::Error::other)?;
         let services = &self.listener.clients.wait().await.services;
@@ -75,7 +79,8 @@ impl HttpApi {
         self.links.open_for_client(broker, logs_in || !has_users).await
     }
 
-    /// Makes a pair of sockets, so that this broker is reached whatever the addresses and certificates of its listeners are.
+    /// Makes a pair of sockets, so that this broker is reached whatever the addresses and
+    /// certificates of its listeners are.
     async fn connect_here(&self) -> io::Result<Stream> {
         if self.listener.stop.is_cancelled() {
             return Err(io::Error::other("the broker is stopping"));

@@ -1,8 +1,8 @@
 //! Accepts connections, reads their handshakes, and moves each one to the runtime for its purpose.
 //!
-//! Accepts as soon as the broker listens, so that other brokers can probe it. Clients wait until the broker has started.
-//! Accepts on the runtime for control, so that a broker of a cluster still answers probes and votes after it has noticed that a
-//! disk blocks all other threads.
+//! Accepts as soon as the broker listens, so that other brokers can probe it. Clients wait until
+//! the broker has started. Accepts on the runtime for control, so that a broker of a cluster still
+//! answers probes and votes after it has noticed that a disk blocks all other threads.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -58,8 +58,8 @@ pub(super) async fn accept(socket: TcpListener, listener: Arc<ListenerContext>) 
 /// Starts the task of a new connection.
 pub(super) fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<ListenerContext>) {
     let counted = Counted::new(&listener.metrics);
-    // The limits for clients do not apply to brokers. Only the first request shows which of the two it is, so even a connection
-    // beyond the limits may send one.
+    // The limits for clients do not apply to brokers. Only the first request shows which of the two
+    // it is, so even a connection beyond the limits may send one.
     let admitted = listener.limits.admission.admit(address.ip());
     let slots = if admitted.is_ok() { &listener.limits.handshakes } else { &listener.surplus };
     let slot = slots.occupy(address.ip());
@@ -123,7 +123,8 @@ async fn serve(
         () = listener.stop.cancelled() => Err(Closed::Stopping),
     };
     drop((slot, handshake));
-    // Boxed: a task is as large as its largest state, and connections before their handshake should stay small.
+    // Boxed: a task is as large as its largest state, and connections before their handshake should
+    // stay small.
     match (greeted, admitted) {
         (Ok((_, greeting)), _) if is_shut && !is_for_control(greeting.purpose) => {
             report(&listener, counted, &greeting.peer, &Closed::TurnedAway);

@@ -36,7 +36,8 @@ pub(super) struct ListenerContext {
     pub(super) authorizer: Arc<Authorizer>,
     /// The limits for clients.
     pub(super) limits: Arc<Limits>,
-    /// Connections beyond the limits for clients. Their first request is still read, because it may be from a broker.
+    /// Connections beyond the limits for clients. Their first request is still read, because it may
+    /// be from a broker.
     pub(super) surplus: Arc<ConnectionSlots>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) metrics: Arc<ConnectionMetrics>,

@@ -18,8 +18,8 @@ pub(super) struct LoginPolicy {
 }
 
 impl LoginPolicy {
-    /// `bound` is the address of the port. A client's loopback address would prove less: a proxy on this machine may relay the
-    /// network.
+    /// `bound` is the address of the port. A client's loopback address would prove less: a proxy on
+    /// this machine may relay the network.
     pub(super) fn new(config: &BrokerConfig, logins: Logins, bound: IpAddr) -> Self {
         Self {
             logins,

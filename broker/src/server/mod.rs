@@ -1,8 +1,9 @@
 //! Starts the broker, serves its connections, and stops it.
 //!
-//! Owns sockets, connections and the two runtimes. Appends and reads run on one with several threads. Metadata,
-//! administration and HTTP run on one with a single thread that never accesses a log file, so that a disk that slows down
-//! appends does not delay control traffic. With the HTTP API, the HTTP port has a third runtime, also with one thread.
+//! Owns sockets, connections and the two runtimes. Appends and reads run on one with several
+//! threads. Metadata, administration and HTTP run on one with a single thread that never accesses a
+//! log file, so that a disk that slows down appends does not delay control traffic. With the HTTP
+//! API, the HTTP port has a third runtime, also with one thread.
 //!
 //! # Where things are
 //!

@@ -18,8 +18,8 @@ impl RequestCounts {
     pub(super) fn new(metrics: &Arc<Metrics>) -> Self {
         let kinds = [const { OnceLock::new() }; RequestKind::COUNT];
         let counts = Self { metrics: Arc::clone(metrics), kinds };
-        // The other protocol's metrics begin with the first request of their kind: most clients use few of its many kinds, and
-        // each has 80 series.
+        // The other protocol's metrics begin with the first request of their kind: most clients use
+        // few of its many kinds, and each has 80 series.
         for api in Api::ALL {
             counts.of(RequestKind::Native(*api));
         }

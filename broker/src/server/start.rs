@@ -1,5 +1,5 @@
-//! Starts a broker in this order: listen and respond to probes of other brokers, open the log directories, read the
-//! metadata, register, recover the partitions, serve clients.
+//! Starts a broker in this order: listen and respond to probes of other brokers, open the log
+//! directories, read the metadata, register, recover the partitions, serve clients.
 //!
 //! 1. `start/listening.rs` binds the sockets. Probes of other brokers are answered immediately;
 //!    clients have to wait.
@@ -121,13 +121,14 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Starts a broker on the machine's file system. Blocks until it serves clients, which includes the recovery after a
-    /// crash.
+    /// Starts a broker on the machine's file system. Blocks until it serves clients, which includes
+    /// the recovery after a crash.
     pub fn start(config: BrokerConfig) -> Result<Self, StartError> {
         Self::start_on(&(Arc::new(OsFileSystem) as Arc<dyn FileSystem>), config)
     }
 
-    /// Like [`Self::start`], and serves `routes` on the HTTP port if the setting `http_api` allows that.
+    /// Like [`Self::start`], and serves `routes` on the HTTP port if the setting `http_api` allows
+    /// that.
     pub fn start_serving(config: BrokerConfig, routes: HttpRoutes<'_>) -> Result<Self, StartError> {
         Self::start_with(&(Arc::new(OsFileSystem) as Arc<dyn FileSystem>), config, Some(routes))
     }
@@ -266,7 +267,8 @@ impl Broker {
         self.membership.as_ref().map(|it| (it.broker, it.metadata.image()))
     }
 
-    /// Calls `tell` with the reason when this broker retires. It then serves nobody; call [`Broker::stop`].
+    /// Calls `tell` with the reason when this broker retires. It then serves nobody; call
+    /// [`Broker::stop`].
     pub fn when_retired(&self, tell: impl FnOnce(&Retirement) + Send + 'static) {
         let retired = Arc::clone(&self.retired);
         if let Some(control) = &self.control {

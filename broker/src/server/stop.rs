@@ -1,5 +1,6 @@
-//! Stops a broker in order: other brokers take over the role of the controller and its leaderships, connections finish their
-//! requests, logs are synced and closed, and finally the directories are marked as cleanly stopped.
+//! Stops a broker in order: other brokers take over the role of the controller and its leaderships,
+//! connections finish their requests, logs are synced and closed, and finally the directories are
+//! marked as cleanly stopped.
 //!
 //! A stop takes at most `stop_delay_ms`, eight seconds for another controller, five seconds for the
 //! leaderships, `drain_ms_max`, and the closing of the logs. A broker that is still starting gets
@@ -20,7 +21,8 @@ const ABANDON: Duration = Duration::from_millis(500);
 /// Logs that are closed at the same time. Closing waits for the disk.
 const CLOSERS_MAX: usize = 16;
 
-/// The time for the voters to elect another controller. That takes about eight syncs and four round trips.
+/// The time for the voters to elect another controller. That takes about eight syncs and four round
+/// trips.
 const ELECTION_MAX: Duration = Duration::from_secs(8);
 
 /// The time for other brokers to take over the leaderships. Without a controller they cannot.
@@ -29,13 +31,14 @@ const HAND_OVER_MAX: Duration = Duration::from_secs(5);
 /// The time to stop this voter's node. Otherwise it would lead the voters until the process ends.
 const LEAVE_MAX: Duration = Duration::from_secs(1);
 
-/// The time that the controller still responds after it has left the ISR. Other leaders may have proposed it for the ISR
-/// again, and commit nothing until they get a response.
+/// The time that the controller still responds after it has left the ISR. Other leaders may have
+/// proposed it for the ISR again, and commit nothing until they get a response.
 const LAST_ANSWERS: Duration = Duration::from_millis(500);
 
 impl Broker {
-    /// Drains and stops the broker. Blocks for the stop's delay, the handing over of its roles, the drain and the closing of
-    /// the logs. Returns false if the stop was not clean: the next start then recovers.
+    /// Drains and stops the broker. Blocks for the stop's delay, the handing over of its roles, the
+    /// drain and the closing of the logs. Returns false if the stop was not clean: the next start
+    /// then recovers.
     pub fn stop(mut self) -> bool {
         self.readiness.not_ready("stop", "the broker is stopping");
         self.await_stop_delay();
@@ -59,7 +62,8 @@ impl Broker {
         closed
     }
 
-    /// Serves on while `/readyz` reports that the broker stops, so that load balancers can direct clients elsewhere.
+    /// Serves on while `/readyz` reports that the broker stops, so that load balancers can direct
+    /// clients elsewhere.
     fn await_stop_delay(&self) {
         let Some(control) = self.control.as_ref().filter(|_| !self.stop_delay.is_zero()) else {
             return;
@@ -68,8 +72,8 @@ impl Broker {
         control.block_on(async { tokio::time::sleep(self.stop_delay).await });
     }
 
-    /// Logs whether the cluster can spare this broker. The stop goes on in any case: whoever has sent the signal would soon
-    /// kill a broker that waits.
+    /// Logs whether the cluster can spare this broker. The stop goes on in any case: whoever has
+    /// sent the signal would soon kill a broker that waits.
     fn log_consequences(&self, membership: &Membership) {
         // Nobody depends on a retired broker, and the consequences for a single broker are obvious.
         if self.stop.is_cancelled() || membership.metadata.image().brokers().len() <= 1 {
@@ -87,7 +91,8 @@ impl Broker {
         }
     }
 
-    /// Lets another voter be the controller and other in-sync replicas lead, while clients can still ask this broker for the new leaders.
+    /// Lets another voter be the controller and other in-sync replicas lead, while clients can
+    /// still ask this broker for the new leaders.
     fn hand_over(&self, membership: &Membership) {
         let Some(control) = &self.control else { return };
         let has_heir = || {
@@ -118,7 +123,8 @@ impl Broker {
         }
     }
 
-    /// Ends this broker's part in the quorum, so that the others can elect a controller while it closes its logs.
+    /// Ends this broker's part in the quorum, so that the others can elect a controller while it
+    /// closes its logs.
     fn leave_quorum(&self, membership: &Membership) {
         let Some(control) = &self.control else { return };
         let leave =
@@ -128,8 +134,8 @@ impl Broker {
         }
     }
 
-    /// Waits until all connections have finished their requests. A client that does not read may delay its connection beyond
-    /// the deadline. That does no harm: the logs are closed anyway.
+    /// Waits until all connections have finished their requests. A client that does not read may
+    /// delay its connection beyond the deadline. That does no harm: the logs are closed anyway.
     fn drain(&self) {
         let Some(control) = &self.control else { return };
         let ended =
@@ -199,7 +205,8 @@ impl Drop for Broker {
         self.stop.cancel();
         self.stop_http.cancel();
         self.join_threads();
-        // Tasks hold the log directories, which the next start needs. So wait for them, where blocking is allowed.
+        // Tasks hold the log directories, which the next start needs. So wait for them, where
+        // blocking is allowed.
         let may_wait = tokio::runtime::Handle::try_current().is_err();
         for runtime in
             [self.http.take(), self.data.take(), self.control.take()].into_iter().flatten()

@@ -9,7 +9,8 @@
 //!     any      -> idle     : the image has another last catalog, or another controller
 //! ```
 //!
-//! A new controller always writes a catalog, because its predecessor may have ended just after the last change.
+//! A new controller always writes a catalog, because its predecessor may have ended just after the
+//! last change.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -84,14 +85,16 @@ pub(super) async fn check_stored(
     Err(StoreError::new(Operation::Put, key, Cause::Failed, "it has other bytes afterwards"))
 }
 
-/// The newest catalog in a store, and whether it is this cluster's. `image` returns the current metadata.
+/// The newest catalog in a store, and whether it is this cluster's. `image` returns the current
+/// metadata.
 pub(super) async fn find_ownership(
     store: &dyn Store,
     image: &(dyn Fn() -> Arc<Image> + Sync),
 ) -> Result<(Option<CatalogName>, Ownership), StoreError> {
     let before = image();
     let newest = newest_catalog(store).await?;
-    // A catalog may be written during the listing, so either image may be the one that knows the listed name.
+    // A catalog may be written during the listing, so either image may be the one that knows the
+    // listed name.
     let ownership = match before.tiering().ownership(newest) {
         Ownership::Foreign => image().tiering().ownership(newest),
         ownership => ownership,
@@ -134,8 +137,8 @@ impl CatalogWriter {
         Self { me, interval, state: State::Idle, due: Monotonic::ZERO, written: None }
     }
 
-    /// The last catalog that this broker has written while it is the controller. Sweeps work only from such a catalog, and
-    /// a sweep that waits or runs must end when this is `None`.
+    /// The last catalog that this broker has written while it is the controller. Sweeps work only
+    /// from such a catalog, and a sweep that waits or runs must end when this is `None`.
     pub const fn written(&self) -> Option<&Arc<Catalog>> {
         self.written.as_ref()
     }

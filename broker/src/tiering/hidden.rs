@@ -14,7 +14,8 @@ use crate::partition::{Table, TierSettings};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hiding {
-    /// The cluster has the records, and their retention has not passed, but the catalog begins later.
+    /// The cluster has the records, and their retention has not passed, but the catalog begins
+    /// later.
     Deleted,
     /// Their retention has passed.
     Expired,
@@ -76,7 +77,8 @@ impl Continued {
         (!offsets.is_empty()).then_some(HiddenRange { topic, partition: self.at, offsets, cause })
     }
 
-    /// The records of the cluster below the catalog's log start. They count as expired only if that can be shown.
+    /// The records of the cluster below the catalog's log start. They count as expired only if that
+    /// can be shown.
     pub(crate) async fn own_records(
         &self,
         image: &Image,
@@ -134,8 +136,8 @@ impl Continued {
         Chain::of(self.at, &self.head)
     }
 
-    /// The records in the store that retention deletes at once, those whose objects are missing, and those beyond
-    /// the remote end.
+    /// The records in the store that retention deletes at once, those whose objects are missing,
+    /// and those beyond the remote end.
     pub(crate) async fn stored_records(
         &self,
         objects: &Objects,

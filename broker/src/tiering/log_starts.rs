@@ -1,8 +1,9 @@
-//! Creates the heads of the partitions that this broker leads, and raises their log starts by retention. Pure.
+//! Creates the heads of the partitions that this broker leads, and raises their log starts by
+//! retention. Pure.
 //!
-//! Retention sees the objects, followed by the local records above the remote end, so no byte counts twice. Between rounds only
-//! the oldest object is remembered. All other objects count as one, with the head's newest time. So when all objects expire,
-//! retention needs no store.
+//! Retention sees the objects, followed by the local records above the remote end, so no byte
+//! counts twice. Between rounds only the oldest object is remembered. All other objects count as
+//! one, with the head's newest time. So when all objects expire, retention needs no store.
 
 #[cfg(test)]
 mod tests;
@@ -34,7 +35,8 @@ impl RetentionFacts {
     /// May block on the disk.
     pub fn of(led: &Led) -> Self {
         let reader = led.partition.reader();
-        // In this order: once the replica has a head, its local start may rise, and must not become the log start.
+        // In this order: once the replica has a head, its local start may rise, and must not become
+        // the log start.
         let local_start = reader.local_start();
         let head = led.head.or_else(|| led.partition.head());
         Self {
@@ -92,8 +94,8 @@ struct Known {
     is_outdated: bool,
 }
 
-/// The records below `end` were in the store at `time`. An object cannot be changed, so this lowers the time of its last
-/// append, which a clock may have stamped while it was ahead.
+/// The records below `end` were in the store at `time`. An object cannot be changed, so this lowers
+/// the time of its last append, which a clock may have stamped while it was ahead.
 #[derive(Clone, Copy, Debug)]
 struct Uploaded {
     end: Offset,
@@ -107,7 +109,8 @@ pub struct LogStarts {
 }
 
 impl LogStarts {
-    /// Forgets the partitions that this broker no longer leads, and the lists whose log start has risen.
+    /// Forgets the partitions that this broker no longer leads, and the lists whose log start has
+    /// risen.
     pub fn observe(&mut self, all: &[Led]) {
         let mut former = std::mem::take(&mut self.known);
         let mut uploaded = std::mem::take(&mut self.uploaded);
@@ -229,7 +232,8 @@ impl Known {
     }
 }
 
-/// The first offset that retention keeps in a partition without local records, as far as its `oldest` objects show it.
+/// The first offset that retention keeps in a partition without local records, as far as its
+/// `oldest` objects show it.
 pub(super) fn start_by_objects(
     head: &Head,
     oldest: &Oldest,
@@ -241,8 +245,8 @@ pub(super) fn start_by_objects(
     retained_start(disk, head, &oldest.objects, oldest.bytes(), Some((now, uploaded)))
 }
 
-/// The first offset that retention keeps. `oldest` are the first objects, and `bytes` is the size of all. With too few known
-/// objects or bytes, it keeps more than it must.
+/// The first offset that retention keeps. `oldest` are the first objects, and `bytes` is the size
+/// of all. With too few known objects or bytes, it keeps more than it must.
 fn retained_start(
     disk: OnDisk<'_>,
     head: &Head,

@@ -8,8 +8,8 @@
 //! | has a damaged trailer, and also records that the disk lacks | nothing; the suspicion stays |
 //! | has no known name, because its list is lost, too | new objects, once the suspicion has its own leader epoch |
 //!
-//! The records below the remote end never change, so a late or repeated write does no harm. The heads
-//! stay as they are. Reads no clock and starts no task.
+//! The records below the remote end never change, so a late or repeated write does no harm. The
+//! heads stay as they are. Reads no clock and starts no task.
 
 use thalweg_protocol::Offset;
 use thalweg_tiering::{Cause, Chain, Condition, Depth, Objects, Part, RemoteError, loss_mark};
@@ -139,7 +139,8 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
         }
     }
 
-    /// Replaces the damaged blocks that have records from `local_start` on. Returns 1 if there were any.
+    /// Replaces the damaged blocks that have records from `local_start` on. Returns 1 if there were
+    /// any.
     async fn replace_blocks(
         &self,
         trailer: &Trailer,

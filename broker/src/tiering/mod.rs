@@ -1,4 +1,5 @@
-//! Tiered storage: copies the records of leaders to the store, raises log starts, writes catalogs, and deletes needless objects.
+//! Tiered storage: copies the records of leaders to the store, raises log starts, writes catalogs,
+//! and deletes needless objects.
 //!
 //! | planner | runs on | decides |
 //! |---|---|---|
@@ -8,10 +9,12 @@
 //! | [`Sweeper`] | the controller | which objects are deleted |
 //! | [`Mending`] | leaders | which missing objects are stored again |
 //!
-//! The planners read no clock and start no task, so simulated clusters run them, too. `driver/` executes their steps.
+//! The planners read no clock and start no task, so simulated clusters run them, too. `driver/`
+//! executes their steps.
 //!
-//! Invariants: local retention deletes only records that the newest catalog lists; an object is deleted only by a sweep, and only
-//! when no catalog will need it again; a cluster that does not know the newest catalog changes nothing in the store.
+//! Invariants: local retention deletes only records that the newest catalog lists; an object is
+//! deleted only by a sweep, and only when no catalog will need it again; a cluster that does not
+//! know the newest catalog changes nothing in the store.
 
 mod catalogs;
 mod driver;

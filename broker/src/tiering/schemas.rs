@@ -1,8 +1,8 @@
 //! The copies of the schema registry in the store.
 //!
-//! The leader of `_schemas` stores a copy under the name of a catalog once that catalog is begun, unless
-//! the newest copy is still right. Producers register a schema before they use its id, so the copy has
-//! the schemas of all records in the catalog. The controller waits for it.
+//! The leader of `_schemas` stores a copy under the name of a catalog once that catalog is begun,
+//! unless the newest copy is still right. Producers register a schema before they use its id, so
+//! the copy has the schemas of all records in the catalog. The controller waits for it.
 
 use bytes::Bytes;
 use thalweg_protocol::LeaderEpoch;
@@ -39,7 +39,8 @@ impl SchemasConfirmation {
     }
 }
 
-/// Whether the cluster may store schemas. During a take-over, the newest catalog is still that of the former owner.
+/// Whether the cluster may store schemas. During a take-over, the newest catalog is still that of
+/// the former owner.
 pub(super) fn may_store(image: &Image, ownership: Ownership) -> bool {
     let claim = image.tiering().claim();
     ownership == Ownership::Owner || (claim.take_over.is_some() && !claim.begun.is_empty())
@@ -49,7 +50,8 @@ pub(crate) fn schemas_key(name: CatalogName) -> String {
     format!("{SCHEMAS_FOLDER}/{name}")
 }
 
-/// Stores `copy` under `name` and reads it back, unless the newest copy equals it. Returns the name of the copy.
+/// Stores `copy` under `name` and reads it back, unless the newest copy equals it. Returns the name
+/// of the copy.
 pub(super) async fn store_schemas(
     store: &dyn Store,
     name: CatalogName,

@@ -1,4 +1,5 @@
-//! Deletes the objects that no catalog will need again. Only the controller sweeps, from a catalog that it has written.
+//! Deletes the objects that no catalog will need again. Only the controller sweeps, from a catalog
+//! that it has written.
 //!
 //! | object | decision |
 //! |---|---|
@@ -10,8 +11,9 @@
 //! | of the catalog's epoch, from the remote end on: the leader may still commit it | keep |
 //! | any other, also of a deleted topic | delete |
 //!
-//! Such an object is never needed again, so a late request or a deposed controller does no harm. Of the catalogs and of the
-//! copies of the schemas, the newest few stay. Unknown folders are only counted. Reads no clock and starts no task.
+//! Such an object is never needed again, so a late request or a deposed controller does no harm. Of
+//! the catalogs and of the copies of the schemas, the newest few stay. Unknown folders are only
+//! counted. Reads no clock and starts no task.
 
 mod partition;
 
@@ -93,7 +95,8 @@ impl Sweeper {
         }
     }
 
-    /// The end of the hold after the last take-over before the catalog `own`, which may have passed.
+    /// The end of the hold after the last take-over before the catalog `own`, which may have
+    /// passed.
     pub async fn hold_end(
         &mut self,
         store: &dyn Store,
@@ -105,7 +108,8 @@ impl Sweeper {
         Ok(self.take_overs.hold_end(self.options.hold))
     }
 
-    /// Sweeps the store once. `image` returns the current metadata. Without a time, a hold continues.
+    /// Sweeps the store once. `image` returns the current metadata. Without a time, a hold
+    /// continues.
     pub async fn sweep(
         &mut self,
         objects: &Objects,
@@ -279,7 +283,8 @@ impl Run<'_> {
                     continue;
                 };
                 self.leave(deletion);
-                // After another error the sweep goes on: a retention policy of the bucket may hold only this object.
+                // After another error the sweep goes on: a retention policy of the bucket may hold
+                // only this object.
                 self.result.problem = Some(error.to_string());
                 outage = outage.or(error.is_transient().then_some(error));
             }

@@ -5,9 +5,10 @@
 //!                    ^ last       ^ first ^ last      ^ first: the hold begins
 //! ```
 //!
-//! The last catalog before a take-over and the first catalog after it stay in the store for good. If the
-//! first catalog lacks objects of the last catalog, the new owner has deleted their records while it did
-//! not own the store, as in a drill. Those objects are *spared*: no sweep deletes them.
+//! The last catalog before a take-over and the first catalog after it stay in the store for good.
+//! If the first catalog lacks objects of the last catalog, the new owner has deleted their records
+//! while it did not own the store, as in a drill. Those objects are *spared*: no sweep deletes
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -31,7 +32,8 @@ struct Spared {
 pub struct TakeOvers {
     /// The era of the cluster's catalogs.
     era: u64,
-    /// The time of the last take-over; `None` if there was none, or if no catalog of its era can be read.
+    /// The time of the last take-over; `None` if there was none, or if no catalog of its era can be
+    /// read.
     time: Option<TimestampMs>,
     kept_catalogs: BTreeSet<CatalogName>,
     spared: BTreeMap<TopicPartition, Vec<Spared>>,

@@ -33,7 +33,8 @@ const NOW: Monotonic = Monotonic::ZERO;
 const AT: TopicPartition =
     TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(0));
 
-/// Returns a planner whose partitions each have ten records to upload in epoch 3. The first three share a log directory.
+/// Returns a planner whose partitions each have ten records to upload in epoch 3. The first three
+/// share a log directory.
 fn planner(partitions: i32) -> Uploads {
     let mut uploads = Uploads::new(UploadOptions {
         delay: Duration::ZERO,
@@ -124,7 +125,8 @@ fn partitions_take_turns_between_two_observations() {
     assert!(matches!(&steps[..], [UploadStep::Commit(parts)] if parts.len() == 1_000));
 }
 
-/// A leader of the first epoch with a head at offset 0, whose disk has only the last of three records.
+/// A leader of the first epoch with a head at offset 0, whose disk has only the last of three
+/// records.
 fn trimmed_leader() -> Arc<Partition> {
     let clock = Arc::new(ManualClock::new(TimestampMs::new(5)));
     let broker = Broker::new(1, 1, Durability::Synced, &clock);

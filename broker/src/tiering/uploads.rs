@@ -7,7 +7,8 @@
 //!     any     -> forgotten : the leader epoch is over, or the head has changed in another way
 //! ```
 //!
-//! Never deletes an object: a commit that seems to have failed may still take effect. The sweep removes forgotten objects.
+//! Never deletes an object: a commit that seems to have failed may still take effect. The sweep
+//! removes forgotten objects.
 
 mod arrivals;
 mod building;
@@ -32,8 +33,8 @@ use crate::config::BrokerConfig;
 /// Each build takes a core.
 const BUILDS_MAX: usize = 2;
 
-/// A build that takes longer hangs. Its log directory gets no further build, and its turn and its share of the memory go to the
-/// other directories.
+/// A build that takes longer hangs. Its log directory gets no further build, and its turn and its
+/// share of the memory go to the other directories.
 const BUILD_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Leaves the other half of the store's requests to readers.
@@ -143,7 +144,8 @@ impl Uploads {
         }
     }
 
-    /// Takes the state of all partitions that this broker leads and that have a head. Forgets all other partitions.
+    /// Takes the state of all partitions that this broker leads and that have a head. Forgets all
+    /// other partitions.
     pub fn observe(&mut self, all: Vec<UploadFacts>, now: Monotonic) {
         let mut former = std::mem::take(&mut self.partitions);
         for facts in all {

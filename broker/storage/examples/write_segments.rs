@@ -1,5 +1,5 @@
-//! Writes logs of every kind, together with the output that Kafka's dump tool must print for them. Input for
-//! `scripts/kafka/dump-tool.sh`.
+//! Writes logs of every kind, together with the output that Kafka's dump tool must print for them.
+//! Input for `scripts/kafka/dump-tool.sh`.
 //!
 //! ```text
 //! cargo run -p thalweg-storage --example write_segments -- <empty folder>
@@ -165,7 +165,8 @@ impl Scribe {
         Draft { bytes, header, records }
     }
 
-    /// Covers null and empty keys and values, repeated and empty header keys, and null header values.
+    /// Covers null and empty keys and values, repeated and empty header keys, and null header
+    /// values.
     fn add_record(&mut self, number: i32) -> DraftRecord {
         let random = &mut self.random;
         let wander = random.i64(-3_000..3_000);
@@ -505,8 +506,8 @@ fn close_dir(dir: &LogDir, marks: &[RecoveryMark]) -> Result<(), Failure> {
     Ok(dir.close_clean()?)
 }
 
-/// Reopens and closes a truncated log. Readers may hold the truncated bytes, so only the next start removes them from
-/// the file.
+/// Reopens and closes a truncated log. Readers may hold the truncated bytes, so only the next start
+/// removes them from the file.
 fn reopen(
     root: &Path,
     truncated: &[(TopicPartition, Kind)],

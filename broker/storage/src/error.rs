@@ -1,7 +1,8 @@
 //! Errors of a log: one enum for each family of operations, each with its wire code.
 //!
-//! An error names the operation, the path and the offsets. The difference between a full disk and a broken disk is
-//! decided here and nowhere else. The error of an append is in `log/append_error.rs`.
+//! An error names the operation, the path and the offsets. The difference between a full disk and a
+//! broken disk is decided here and nowhere else. The error of an append is in
+//! `log/append_error.rs`.
 
 use std::io;
 use std::path::{Path, PathBuf};

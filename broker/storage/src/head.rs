@@ -7,8 +7,8 @@
 //!     |-------------- in the store ---------------|
 //! ```
 //!
-//! Invariants: log start <= remote end; saved end <= begun end <= remote end; there is a last object exactly if the log
-//! start is below the remote end, and it ends there.
+//! Invariants: log start <= remote end; saved end <= begun end <= remote end; there is a last
+//! object exactly if the log start is below the remote end, and it ends there.
 
 use thalweg_protocol::{Offset, TimestampMs};
 
@@ -62,7 +62,8 @@ impl Head {
         }
     }
 
-    /// The head with a log start of at least `to`. If that reaches the remote end, both move and no object remains.
+    /// The head with a log start of at least `to`. If that reaches the remote end, both move and no
+    /// object remains.
     #[must_use]
     pub fn raised(self, to: Offset) -> Self {
         if to < self.remote_end {

@@ -8,29 +8,32 @@
 //!     segment 40           | segment 47        | segment 53, the active one
 //! ```
 //!
-//! The log start of this package is the *local start* ([`LogReader::local_start`]), the first offset on the disk. The log
-//! start that clients see is lower if older records are in a store.
+//! The log start of this package is the *local start* ([`LogReader::local_start`]), the first
+//! offset on the disk. The log start that clients see is lower if older records are in a store.
 //!
-//! Owns the files of partitions ([`Log`], the only writer, and [`LogReader`], the view for all others), the log
-//! directories that contain them ([`LogDir`]), the decision when to sync ([`GroupCommit`]), and the file system as
-//! traits ([`fs`]), so that tests run the real log on a simulated disk that loses power.
+//! Owns the files of partitions ([`Log`], the only writer, and [`LogReader`], the view for all
+//! others), the log directories that contain them ([`LogDir`]), the decision when to sync
+//! ([`GroupCommit`]), and the file system as traits ([`fs`]), so that tests run the real log on a
+//! simulated disk that loses power.
 //!
-//! Knows no brokers or clients, and no topic names apart from the one written to each folder for administrators. High
-//! watermarks are passed in. Synchronous: never awaits, reads a clock or starts a thread.
+//! Knows no brokers or clients, and no topic names apart from the one written to each folder for
+//! administrators. High watermarks are passed in. Synchronous: never awaits, reads a clock or
+//! starts a thread.
 //!
 //! Invariants:
 //! - log start <= synced end <= log end, except that records can be deleted above the synced end;
 //! - records below the log end change only by truncation; bytes that a reader holds never change;
 //! - everything below the synced end survives a power failure, and no restart truncates it;
-//! - the result of a read does not depend on index files: two are hints, and the others are verified or rebuilt;
+//! - the result of a read does not depend on index files: two are hints, and the others are
+//!   verified or rebuilt;
 //! - no read returns a batch that the checksum list of its segment contradicts;
 //! - after a failed sync nothing more is written to the directory, and nothing is acknowledged.
 //!
-//! `docs/formats/disk-format.md` describes the files. Where to start reading: `log/` appends and moves both ends, `read/` reads
-//! and syncs, `segment/` is one data file, `sync/` tracks what is on stable storage, `recovery/` opens a log
-//! (`decision.rs` is the table of cases), `state/` has the small files, `compaction/` keeps the last record of each
-//! key, `search/` finds records by their content, `journal/` syncs many logs at once, `object/` is the format of tiered
-//! records.
+//! `docs/formats/disk-format.md` describes the files. Where to start reading: `log/` appends and
+//! moves both ends, `read/` reads and syncs, `segment/` is one data file, `sync/` tracks what is on
+//! stable storage, `recovery/` opens a log (`decision.rs` is the table of cases), `state/` has the
+//! small files, `compaction/` keeps the last record of each key, `search/` finds records by their
+//! content, `journal/` syncs many logs at once, `object/` is the format of tiered records.
 
 mod compaction;
 mod error;

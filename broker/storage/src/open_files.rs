@@ -1,11 +1,12 @@
 //! Limits the number of open files and maps, and closes the least recently used ones first.
 //!
-//! Owns the descriptors and maps of segments, with one [`Slot`] for each file. A slot reopens its file when it is used
-//! again, so callers do not notice. A *pinned* slot, whose file has unsynced bytes, is never closed: only the
-//! descriptor that wrote the bytes is certain to report a failure to write them back. Writers sync their
-//! files while [more slots are pinned](OpenFiles::has_too_many_pinned) than the limit allows.
-//! Invariants: a slot's lock is taken before the table's, never after; an entry of the LRU order is valid only while
-//! the slot has the same key.
+//! Owns the descriptors and maps of segments, with one [`Slot`] for each file. A slot reopens its
+//! file when it is used again, so callers do not notice. A *pinned* slot, whose file has unsynced
+//! bytes, is never closed: only the descriptor that wrote the bytes is certain to report a failure
+//! to write them back. Writers sync their files while [more slots are
+//! pinned](OpenFiles::has_too_many_pinned) than the limit allows.
+//! Invariants: a slot's lock is taken before the table's, never after; an entry of the LRU order is
+//! valid only while the slot has the same key.
 
 mod slot;
 #[cfg(test)]
@@ -32,7 +33,8 @@ const SLOTS_MIN: usize = 16;
 /// The maximum number of slots. Each may have a map, and the kernel allows 65,530 maps per process.
 const SLOTS_MAX: usize = 48_000;
 
-/// How many slots one eviction examines. If all of them are pinned or in use, the table exceeds its limit.
+/// How many slots one eviction examines. If all of them are pinned or in use, the table exceeds its
+/// limit.
 const TRIES_MAX: usize = 64;
 
 /// The open files of a process, shared by all log directories.
@@ -41,9 +43,9 @@ pub struct OpenFiles {
     slots_max: usize,
     /// Incremented with every use. The value at a slot's last use is its key in the LRU order.
     clock: AtomicU64,
-    /// Open slots, sorted by the time of one of their uses, which need not be the last. A slot that was used since is only
-    /// moved when it would be evicted, so a use needs no lock.
-    /// The order contains only hints, so a panic can do no worse than delay an eviction.
+    /// Open slots, sorted by the time of one of their uses, which need not be the last. A slot that
+    /// was used since is only moved when it would be evicted, so a use needs no lock. The order
+    /// contains only hints, so a panic can do no worse than delay an eviction.
     order: Mutex<BTreeMap<u64, Weak<Slot>>>,
     /// The number of slots with at least one pin.
     pinned: AtomicUsize,
@@ -67,8 +69,8 @@ pub struct OpenFileCounts {
 }
 
 impl OpenFiles {
-    /// A table for a process with a limit of `descriptors_max` descriptors (`RLIMIT_NOFILE`). It uses half of them; the
-    /// other half is for connections.
+    /// A table for a process with a limit of `descriptors_max` descriptors (`RLIMIT_NOFILE`). It
+    /// uses half of them; the other half is for connections.
     pub fn for_descriptors(descriptors_max: u64) -> Arc<Self> {
         let half = descriptors_max.saturating_sub(OTHERS_MIN) / 2;
         let slots = usize::try_from(half).unwrap_or(usize::MAX);
@@ -108,8 +110,9 @@ impl OpenFiles {
         self.evict_down_to(0);
     }
 
-    /// A slot for an existing file, which is not opened yet. `map_bytes` is the size of the map that [`Slot::map`]
-    /// returns: the maximum size of an active segment, or the length of a closed one.
+    /// A slot for an existing file, which is not opened yet. `map_bytes` is the size of the map
+    /// that [`Slot::map`] returns: the maximum size of an active segment, or the length of a closed
+    /// one.
     pub fn slot(
         self: &Arc<Self>,
         fs: &Arc<dyn FileSystem>,

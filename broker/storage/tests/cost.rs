@@ -1,5 +1,5 @@
-//! Proves that the number of allocations does not depend on the number of records: a batch of many records needs as
-//! many as one of few when it is checked, appended and read.
+//! Proves that the number of allocations does not depend on the number of records: a batch of many
+//! records needs as many as one of few when it is checked, appended and read.
 //!
 //! Uses a counting allocator and runs the same steps for both kinds of batches.
 #![allow(

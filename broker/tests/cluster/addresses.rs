@@ -1,5 +1,5 @@
-//! Brokers that return at other addresses find each other, a blank broker takes the place of the one that had its address, and
-//! unusable addresses are named.
+//! Brokers that return at other addresses find each other, a blank broker takes the place of the
+//! one that had its address, and unusable addresses are named.
 
 use std::path::Path;
 
@@ -25,7 +25,8 @@ async fn with_records(brokers: u16) -> Cluster {
     cluster
 }
 
-/// Stops the brokers in this order, and starts all of them at new ports. They know only the new port of the first broker.
+/// Stops the brokers in this order, and starts all of them at new ports. They know only the new
+/// port of the first broker.
 async fn move_all(cluster: &mut Cluster, order: &[u16]) {
     for number in order {
         cluster.stop_broker(*number);
@@ -39,7 +40,8 @@ async fn move_all(cluster: &mut Cluster, order: &[u16]) {
     assert_eq!(read(&client, 10).await, (0..10).collect::<Vec<_>>());
 }
 
-/// The first broker has the longest metadata log, so no other voter can be elected, and it knows no address that works.
+/// The first broker has the longest metadata log, so no other voter can be elected, and it knows no
+/// address that works.
 #[tokio::test]
 async fn all_brokers_return_at_new_addresses() {
     move_all(&mut with_records(3).await, &[3, 2, 1]).await;
@@ -66,8 +68,8 @@ fn with_http(config: BrokerConfig) -> BrokerConfig {
     BrokerConfig { http_address: Some(Address::new("127.0.0.1", 0)), ..config }
 }
 
-/// Restarts the third broker with the folder `disk` in the place of its own, which becomes `former`. Checks that it is ready only
-/// with its replica and its vote.
+/// Restarts the third broker with the folder `disk` in the place of its own, which becomes
+/// `former`. Checks that it is ready only with its replica and its vote.
 async fn exchange_disk(cluster: &mut Cluster, disk: &Path, former: &Path) {
     let (config, lost_vote) = (with_http(cluster.config(3)), cluster.voters(1).of(THIRD).unwrap());
     cluster.abandon_broker(3);

@@ -1,7 +1,8 @@
 //! Damaged records are never returned, and are repaired from other replicas.
 //!
-//! Each test changes bytes in the segments of stopped brokers, where no start looks at them. It then reads with a consumer that
-//! fails on any damage, and waits until the files have the written bytes again.
+//! Each test changes bytes in the segments of stopped brokers, where no start looks at them. It
+//! then reads with a consumer that fails on any damage, and waits until the files have the written
+//! bytes again.
 
 mod missing;
 
@@ -268,7 +269,8 @@ async fn segment_from_before_its_compaction_is_not_served() {
     until("the copy is compacted", || has_last_value() && !has_old_value()).await;
 }
 
-/// The other replica has removed the damaged record, so its batches do not fit between the intact ones.
+/// The other replica has removed the damaged record, so its batches do not fit between the intact
+/// ones.
 #[tokio::test]
 async fn differently_compacted_replica_is_copied_again() {
     let (mut cluster, client) = filled_with(2, ("cleanup.policy", "compact")).await;
@@ -319,7 +321,8 @@ async fn damage_that_no_follower_has_copied_is_dropped() {
     assert!(std::fs::read(next).unwrap().windows(5).any(|found| found == b"later"));
 }
 
-/// As in a folder of release 0.3.0, only the other replicas can tell the batch from the right batch.
+/// As in a folder of release 0.3.0, only the other replicas can tell the batch from the right
+/// batch.
 #[tokio::test]
 async fn unlisted_foreign_batch_is_outvoted() {
     // A foreign last batch stops the replica before the scrub finds it.

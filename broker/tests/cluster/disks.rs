@@ -84,7 +84,8 @@ async fn power_cut_moves_leadership_to_others() {
     let lost_its_place = |it: &DescribedPartition| it.isr.is_empty() && it.leader.get() < 0;
     partition_until(&client, &topic, "without an in-sync replica", lost_its_place).await;
     cluster.start_broker(3);
-    // Broker 3 leads only until the preferred leader has caught up. The order of the ISR shows which one was elected.
+    // Broker 3 leads only until the preferred leader has caught up. The order of the ISR shows
+    // which one was elected.
     let both = partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
     assert_eq!(both.isr, [3, 2].map(BrokerId::new));
     assert_eq!(read_values(&client, &topic, 1).await, ["kept"]);
@@ -245,8 +246,8 @@ async fn rebuild_keeps_the_place_of_a_single_lost_replica() {
     assert_eq!((ordered.replicas, ordered.without_copy), (0, 1));
 }
 
-/// The former leader does not learn that another broker leads. If it still acknowledged writes that no other replica
-/// confirms, these records would be lost.
+/// The former leader does not learn that another broker leads. If it still acknowledged writes that
+/// no other replica confirms, these records would be lost.
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
 async fn deposed_leader_with_blocked_metadata_refuses_writes() {

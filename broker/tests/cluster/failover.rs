@@ -119,7 +119,8 @@ async fn restarted_broker_is_ready_once_it_is_in_sync() {
     assert!(partitions.iter().all(|it| it.isr.len() == 2), "{partitions:?}");
 }
 
-/// Both replicas follow their leader, which proves that there is no other leader, even if the controller is offline.
+/// Both replicas follow their leader, which proves that there is no other leader, even if the
+/// controller is offline.
 #[tokio::test]
 async fn newest_offset_is_known_without_the_controller() {
     let mut cluster = Cluster::start_with_sole_controller(1);

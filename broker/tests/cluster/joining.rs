@@ -6,7 +6,8 @@ use thalweg_harness::copy_folder;
 
 use crate::support::{Cluster, start, within};
 
-/// Checks that a broker with these settings does not start, and that the error contains all these texts.
+/// Checks that a broker with these settings does not start, and that the error contains all these
+/// texts.
 #[track_caller]
 fn is_refused(config: BrokerConfig, texts: &[&str]) {
     let Err(error) = start(config) else { panic!("the broker has started") };
@@ -48,8 +49,8 @@ fn broker_of_another_cluster_is_refused() {
     is_refused(lost, &["belongs to", "cluster"]);
 }
 
-/// A first start without `join` has formed a separate cluster. Producers would otherwise rely on copies that do not
-/// exist.
+/// A first start without `join` has formed a separate cluster. Producers would otherwise rely on
+/// copies that do not exist.
 #[test]
 fn broker_with_its_own_cluster_is_refused() {
     let mut cluster = Cluster::start(1);
@@ -110,8 +111,9 @@ fn missing_secret_file_is_named() {
     is_refused(config, &["cluster_secret_file", "/no/such/file"]);
 }
 
-/// The broker that formed the cluster returns without its disk, and gets a topic before the other one connects to its old
-/// address. Records that clients write there would disappear once the disk is back.
+/// The broker that formed the cluster returns without its disk, and gets a topic before the other
+/// one connects to its old address. Records that clients write there would disappear once the disk
+/// is back.
 #[tokio::test]
 async fn blank_broker_at_a_known_address_stops() {
     let mut cluster = Cluster::start(2);
@@ -137,8 +139,8 @@ async fn blank_broker_at_a_known_address_stops() {
     assert!(topics.iter().any(|topic| topic.name == "early"), "{topics:?}");
 }
 
-/// A broker that is not the controller returns without its disk and without `join`. Nobody needs it, so only the
-/// controller's greeting reaches it.
+/// A broker that is not the controller returns without its disk and without `join`. Nobody needs
+/// it, so only the controller's greeting reaches it.
 #[tokio::test]
 async fn blank_follower_at_a_known_address_stops() {
     let mut cluster = Cluster::start(2);
@@ -151,8 +153,8 @@ async fn blank_follower_at_a_known_address_stops() {
     assert!(reason.contains("this address belonged to a broker of cluster"), "{reason}");
 }
 
-/// The controller's disk is restored from a backup although the other brokers have continued. They must not follow it
-/// back.
+/// The controller's disk is restored from a backup although the other brokers have continued. They
+/// must not follow it back.
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
 async fn controller_with_older_metadata_is_refused() {

@@ -1,7 +1,7 @@
 //! Several brokers in one process form a cluster, replicate, and continue without one of them.
 //!
-//! They use real loopback sockets on free ports, and temporary folders. The tests wait for reported states, never for
-//! fixed times.
+//! They use real loopback sockets on free ports, and temporary folders. The tests wait for reported
+//! states, never for fixed times.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,4 +1,5 @@
-//! Brokers as one cluster: a change through any of them reaches all, and a dead broker is fenced until it returns.
+//! Brokers as one cluster: a change through any of them reaches all, and a dead broker is fenced
+//! until it returns.
 
 use thalweg_client::{Client, NewTopic};
 

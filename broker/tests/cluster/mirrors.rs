@@ -9,7 +9,8 @@ use crate::support::{
     Cluster, number, partition_until, publish_value, read_values, voters_until, within,
 };
 
-/// Starts three brokers with a mirror that has an open transaction. Also returns the number of the leading broker.
+/// Starts three brokers with a mirror that has an open transaction. Also returns the number of the
+/// leading broker.
 async fn start() -> (Cluster, Copier, u16) {
     let cluster = Cluster::start(3);
     let copier = Copier::create(cluster.client(), mirror().replication_factor(3)).await;
@@ -21,8 +22,9 @@ async fn start() -> (Cluster, Copier, u16) {
     (cluster, copier, number(leader))
 }
 
-/// The leader dies before the promotion, so the next leader must abort the open transaction and append the seal. Unit tests
-/// cover a leader that dies after the promotion, but before it has appended the seal.
+/// The leader dies before the promotion, so the next leader must abort the open transaction and
+/// append the seal. Unit tests cover a leader that dies after the promotion, but before it has
+/// appended the seal.
 #[tokio::test]
 async fn next_leader_seals_for_a_dead_one() {
     let (mut cluster, copier, leader) = start().await;
@@ -40,8 +42,8 @@ async fn next_leader_seals_for_a_dead_one() {
     assert_eq!(end.offset, Offset::new(7), "one abort, one seal and our record");
 }
 
-/// An isolated leader may have missed a promotion. If that leader confirmed the mirror, the copier could delete records that
-/// were produced after the promotion.
+/// An isolated leader may have missed a promotion. If that leader confirmed the mirror, the copier
+/// could delete records that were produced after the promotion.
 #[tokio::test]
 async fn isolated_leader_confirms_no_mirror() {
     let (mut cluster, copier, leader) = start().await;

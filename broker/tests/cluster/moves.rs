@@ -1,4 +1,5 @@
-//! Moves of replicas: their records, their folders and the throttle, while brokers stop and disks fill up.
+//! Moves of replicas: their records, their folders and the throttle, while brokers stop and disks
+//! fill up.
 
 mod folders;
 mod neighbours;
@@ -22,7 +23,8 @@ use crate::support::{Cluster, number, publish, publish_value, read, read_values,
 
 const TOPIC: &str = "events";
 
-/// A cluster with the topic [`TOPIC`], which has one partition. The first broker is the only controller.
+/// A cluster with the topic [`TOPIC`], which has one partition. The first broker is the only
+/// controller.
 struct Scene {
     cluster: Cluster,
     client: Client,
@@ -87,8 +89,8 @@ impl Scene {
         self.cluster.image(1).partition(self.at).unwrap().moving.is_some()
     }
 
-    /// Sets the throttle, and waits until `target` knows it. At a few bytes per second, the target copies one batch for each
-    /// new limit.
+    /// Sets the throttle, and waits until `target` knows it. At a few bytes per second, the target
+    /// copies one batch for each new limit.
     async fn throttle(&self, target: u16, bytes_per_second: u64) {
         let change = AlterCluster::new()
             .set("replica_catch_up_bytes_per_second_max", bytes_per_second.to_string());
@@ -176,7 +178,8 @@ async fn target_knows_the_batches_of_idempotent_producers() {
     scene.until_folders(1, &[]).await;
 }
 
-/// The target starts over behind the first records of two transactions, and gets their markers as the leader.
+/// The target starts over behind the first records of two transactions, and gets their markers as
+/// the leader.
 #[tokio::test]
 async fn open_transactions_move_with_their_partition() {
     let scene = Scene::start(2, &[1]).await;

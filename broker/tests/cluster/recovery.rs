@@ -1,5 +1,5 @@
-//! The controller is lost: another broker replaces it with its copy of the metadata, and there is never a second
-//! controller.
+//! The controller is lost: another broker replaces it with its copy of the metadata, and there is
+//! never a second controller.
 
 use thalweg_broker::{CopiedMetadata, RecoverError, StoppedBroker};
 use thalweg_client::{BrokerId, Client, NewTopic};

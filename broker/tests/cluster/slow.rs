@@ -1,4 +1,5 @@
-//! Slow disks and links delay the quorum and do not stop it, and a controller whose disk hangs is replaced.
+//! Slow disks and links delay the quorum and do not stop it, and a controller whose disk hangs is
+//! replaced.
 //!
 //! Each broker has a simulated disk, and advertises the address of a proxy.
 

@@ -1,4 +1,5 @@
-//! Transactions across brokers: through the loss of their coordinator and of a participant's leader, and after the loss of a shard's records.
+//! Transactions across brokers: through the loss of their coordinator and of a participant's
+//! leader, and after the loss of a shard's records.
 
 use std::fs;
 use std::path::PathBuf;
@@ -75,7 +76,8 @@ fn shard_files(config: &BrokerConfig) -> Vec<(PathBuf, Vec<u8>)> {
     files.map(|it| it.unwrap()).map(|it| (it.path(), fs::read(it.path()).unwrap())).collect()
 }
 
-/// Starts an instance of [`ID`], and returns whether it has committed `value` in each partition of "events".
+/// Starts an instance of [`ID`], and returns whether it has committed `value` in each partition of
+/// "events".
 async fn new_instance_commits(client: &Client, value: &str) -> bool {
     let mut producer = producer(client, ID).await;
     let mut transaction = within(producer.begin()).await.unwrap();
@@ -205,7 +207,8 @@ async fn transaction_of_a_lost_shard_is_aborted() {
     assert!(metrics.lines().any(|line| line == counted), "{metrics}");
 }
 
-/// The partitions know higher epochs and numbers than the coordinator, so they refuse its producers until it has caught up.
+/// The partitions know higher epochs and numbers than the coordinator, so they refuse its producers
+/// until it has caught up.
 #[tokio::test]
 async fn transactional_id_recovers_from_lost_records() {
     const BEFORE: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
@@ -213,8 +216,8 @@ async fn transactional_id_recovers_from_lost_records() {
     let client = cluster.client();
     create(&client, "events", 1).await;
     assert!(new_instance_commits(&client, BEFORE[0]).await);
-    // The first init waits for the markers, and the second stores their confirmations. Otherwise the older shard would repeat
-    // the markers, and catch up before any producer is refused.
+    // The first init waits for the markers, and the second stores their confirmations. Otherwise
+    // the older shard would repeat the markers, and catch up before any producer is refused.
     producer(&client, ID).await;
     producer(&client, ID).await;
     assert!(cluster.stop_broker(1));

@@ -1,8 +1,10 @@
-//! A cluster of the release without voters opens with this one, and gets three voters without an operator.
+//! A cluster of the release without voters opens with this one, and gets three voters without an
+//! operator.
 //!
-//! `tests/golden/cluster` has the data folders of three brokers of commit `620f3c50` after a clean stop, with metadata
-//! version 2. The topic "events" has the numbers 0 to 9 on all of them, and keeps them for ever. The brokers
-//! listened on the ports 1 to 3, so that this test calls no broker of another test.
+//! `tests/golden/cluster` has the data folders of three brokers of commit `620f3c50` after a clean
+//! stop, with metadata version 2. The topic "events" has the numbers 0 to 9 on all of them, and
+//! keeps them for ever. The brokers listened on the ports 1 to 3, so that this test calls no broker
+//! of another test.
 
 use std::path::Path;
 

@@ -1,4 +1,5 @@
-//! The choice of voters: by an operator, and when a voter has lost its disk or comes back with an older one.
+//! The choice of voters: by an operator, and when a voter has lost its disk or comes back with an
+//! older one.
 
 use thalweg_broker::cluster::VoterId;
 use thalweg_client::{BrokerId, NewTopic, VoterChoice};
@@ -39,7 +40,8 @@ async fn three_voters() -> Cluster {
     cluster
 }
 
-/// Waits until a broker knows of no change of the voters in progress, and they satisfy the condition.
+/// Waits until a broker knows of no change of the voters in progress, and they satisfy the
+/// condition.
 async fn members_until(cluster: &Cluster, number: u16, holds: impl Fn(&[VoterId]) -> bool) {
     until(
         "the voters match",
@@ -120,13 +122,15 @@ async fn voter_from_an_older_backup_gives_up_its_vote() {
     second_broker_votes(&mut cluster).await;
 }
 
-/// A snapshot of a running broker has the mark of its last start, so only the leader notices that entries are missing.
+/// A snapshot of a running broker has the mark of its last start, so only the leader notices that
+/// entries are missing.
 #[tokio::test]
 async fn voter_from_a_snapshot_gets_its_entries_again() {
     let mut cluster = three_voters().await;
     let folder = cluster.config(2).data_dirs[0].clone();
     let backup = folder.with_extension("backup");
-    // A copy of a running broker would not be atomic, so the mark of the next start is added to an earlier one.
+    // A copy of a running broker would not be atomic, so the mark of the next start is added to an
+    // earlier one.
     assert!(cluster.stop_broker(2));
     copy_folder(&folder, &backup);
     cluster.start_broker(2);

@@ -1,13 +1,15 @@
-//! Proves that the rules for ISR, epochs, elections and moves lose no acknowledged record in any schedule, and that each rule
-//! is necessary: without it a record is lost, or writes stop.
+//! Proves that the rules for ISR, epochs, elections and moves lose no acknowledged record in any
+//! schedule, and that each rule is necessary: without it a record is lost, or writes stop.
 //!
-//! Each search tries every schedule of a small scenario: power failures, kills, new disks, a disk that loses synced
-//! records or returns as an older copy, fencing of live brokers, late or repeated ISR requests and images, a changed minimum, and moves of replicas.
-//! A record is lost if it was acknowledged and the leader of the newest epoch lacks it. Not modelled are time, and so the election of an intact log that has waited in
-//! vain for a comparison; damage in the middle of a log; compaction; `recover`; and the controller's own log.
+//! Each search tries every schedule of a small scenario: power failures, kills, new disks, a disk
+//! that loses synced records or returns as an older copy, fencing of live brokers, late or repeated
+//! ISR requests and images, a changed minimum, and moves of replicas. A record is lost if it was
+//! acknowledged and the leader of the newest epoch lacks it. Not modelled are time, and so the
+//! election of an intact log that has waited in vain for a comparison; damage in the middle of a
+//! log; compaction; `recover`; and the controller's own log.
 //!
-//! `RULE=JoiningNeedsEpochStart` omits one rule and prints the shortest schedule that fails without it. `N` is the limit
-//! on the states of each larger search, in millions.
+//! `RULE=JoiningNeedsEpochStart` omits one rule and prints the shortest schedule that fails without
+//! it. `N` is the limit on the states of each larger search, in millions.
 
 use thalweg_harness::number;
 use thalweg_isr_model::rules::Rule;

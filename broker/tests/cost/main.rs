@@ -1,8 +1,9 @@
-//! The broker allocates no memory per record, from the socket to the log and back, and never copies a batch. A batch with many
-//! records needs as many allocations as one with few, for producing and for fetching, and both need few.
+//! The broker allocates no memory per record, from the socket to the log and back, and never copies
+//! a batch. A batch with many records needs as many allocations as one with few, for producing and
+//! for fetching, and both need few.
 //!
-//! The test runs a real broker in this process, uses a raw connection on its own thread, and counts the allocations of
-//! all other threads. Other tests would be counted too, so there is only one.
+//! The test runs a real broker in this process, uses a raw connection on its own thread, and counts
+//! the allocations of all other threads. Other tests would be counted too, so there is only one.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -31,21 +32,22 @@ const REQUESTS: usize = 200;
 const FEW: usize = 10;
 const MANY: usize = 5_000;
 
-/// The maximum number of allocations for a produce request: its decoded parts, the response, and with `acks=all` a
-/// waiter and an entry in the group commit.
+/// The maximum number of allocations for a produce request: its decoded parts, the response, and
+/// with `acks=all` a waiter and an entry in the group commit.
 const PRODUCE_MAX: usize = 24;
 
 /// The copy of a small write, from which the readers of the log's tail are served.
 const RECENT_COPY: usize = 1;
 
-/// The lists of one round of the journal: logs, tails, results, and the logs to sync in place. Here each request has a round
-/// of its own.
+/// The lists of one round of the journal: logs, tails, results, and the logs to sync in place. Here
+/// each request has a round of its own.
 const JOURNAL_ROUND_MAX: usize = 4;
 
 /// The maximum for a fetch request, whose response is a slice of a mapped file.
 const FETCH_MAX: usize = 20;
 
-/// The maximum that Kafka's protocol needs in addition, because it names topics in requests and again in responses.
+/// The maximum that Kafka's protocol needs in addition, because it names topics in requests and
+/// again in responses.
 const NAMES_MAX: usize = 4;
 
 /// Allowance for background work: metrics, checkpoints, index entries, frame buffers.

@@ -1,5 +1,5 @@
-//! A raw connection that waits for each response. Requests are encoded once and sent repeatedly; responses are read
-//! into an existing buffer.
+//! A raw connection that waits for each response. Requests are encoded once and sent repeatedly;
+//! responses are read into an existing buffer.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -43,7 +43,8 @@ impl Drop for Gate {
     }
 }
 
-/// The search for a batch must not read from disk on a worker: two readers of a slow disk would then block the broker.
+/// The search for a batch must not read from disk on a worker: two readers of a slow disk would
+/// then block the broker.
 #[test]
 fn cold_reads_delay_no_other_request() {
     let mut machine =

@@ -1,7 +1,8 @@
 //! The broker never acknowledges more records than its syncs have covered.
 //!
-//! Counts in the middle of every sync, for all partitions of a directory. So an end that is published too early, in any
-//! log, is detected before the sync that would cover it. During each sync, records are appended that it must not cover.
+//! Counts in the middle of every sync, for all partitions of a directory. So an end that is
+//! published too early, in any log, is detected before the sync that would cover it. During each
+//! sync, records are appended that it must not cover.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,5 @@
-//! After a failed sync, nothing more is acknowledged in that directory, and records synced before remain readable.
+//! After a failed sync, nothing more is acknowledged in that directory, and records synced before
+//! remain readable.
 
 use thalweg_client::NewTopic;
 use thalweg_harness::until_blocking;
@@ -18,8 +19,8 @@ fn reads_continue_after_a_failed_sync() {
     machine.disk.fail_sync(1);
     machine.refused(0, "lost", &["offline"]);
     assert_eq!(machine.disk.stats().syncs_failed, 1, "vacuous: no sync failed");
-    // The disk would sync again, but the broker must not rely on it: the other partition of the directory is refused
-    // too.
+    // The disk would sync again, but the broker must not rely on it: the other partition of the
+    // directory is refused too.
     machine.refused(1, "refused", &["offline"]);
     assert_eq!(machine.acknowledged_count(), 10);
 

@@ -39,8 +39,8 @@ pub struct Flushed {
 }
 
 impl Flushed {
-    /// Creates `partitions` partitions, led by this broker in [`EPOCH`]. A round of syncs uses at most `threads_max`
-    /// threads.
+    /// Creates `partitions` partitions, led by this broker in [`EPOCH`]. A round of syncs uses at
+    /// most `threads_max` threads.
     pub fn start(partitions: i32, threads_max: usize) -> Self {
         let disk = SimDisk::new(1);
         let config = BrokerConfig::default();

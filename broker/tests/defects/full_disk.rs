@@ -1,5 +1,5 @@
-//! A full disk refuses records before any write fails, continues to serve reads, and accepts records again as soon as
-//! it has space.
+//! A full disk refuses records before any write fails, continues to serve reads, and accepts
+//! records again as soon as it has space.
 
 use thalweg_client::{ConsumedRecord, ErrorCode, NewTopic, Offset, SendError};
 use thalweg_harness::until_blocking;

@@ -1,4 +1,5 @@
-//! The coordinator around its pure core: its responses while loading, and the time at which commits are answered.
+//! The coordinator around its pure core: its responses while loading, and the time at which commits
+//! are answered.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +22,8 @@ use crate::verdict::{Verdict, demand};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The metadata says that the shards are led here, but their logs are never opened, so they remain in the state
-/// "loading".
+/// The metadata says that the shards are led here, but their logs are never opened, so they remain
+/// in the state "loading".
 #[test]
 #[ignore = "slow: takes seconds"]
 fn loading_shard_never_reports_no_offset_unless_defective() {

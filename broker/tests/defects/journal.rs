@@ -1,4 +1,5 @@
-//! A whole broker with a journal: its threads reuse the files, and neither a power cut nor a failed sync loses a record.
+//! A whole broker with a journal: its threads reuse the files, and neither a power cut nor a failed
+//! sync loses a record.
 
 use thalweg_broker::base::ByteSize;
 use thalweg_harness::until_blocking;

@@ -5,7 +5,8 @@ use thalweg_harness::{Gate, until_blocking};
 
 use crate::machine::{Machine, TOPIC};
 
-/// A topic without `synced` durability, and the number of unsynced bytes that makes a sync of it due.
+/// A topic without `synced` durability, and the number of unsynced bytes that makes a sync of it
+/// due.
 const LATE: &str = "late";
 const LATE_BYTES: usize = 65 << 20;
 
@@ -28,8 +29,9 @@ fn slow_background_sync_delays_no_ack() {
     machine.check_acknowledged().unwrap();
 }
 
-/// The entry of a log in a round's list must not be removed at the end of the round if another sync of the log is
-/// already due. That sync would start without an entry and never end, and block all background syncs of the directory.
+/// The entry of a log in a round's list must not be removed at the end of the round if another sync
+/// of the log is already due. That sync would start without an entry and never end, and block all
+/// background syncs of the directory.
 #[test]
 #[ignore = "slow: takes seconds"]
 fn log_due_during_its_round_blocks_no_later_round() {
@@ -43,8 +45,8 @@ fn log_due_during_its_round_blocks_no_later_round() {
         let producer = late_producer(&client).await;
         fill(&producer, 0, LATE_BYTES).await;
         syncs.wait_for_sync();
-        // Both logs are due when it ends, and one thread syncs them in turn. The first sync of a log syncs its file and
-        // its folder.
+        // Both logs are due when it ends, and one thread syncs them in turn. The first sync of a
+        // log syncs its file and its folder.
         fill(&producer, 0, LATE_BYTES).await;
         fill(&producer, 1, LATE_BYTES).await;
         syncs.release_sync();

@@ -22,11 +22,12 @@ pub const TOPIC: &str = "events";
 /// The timeout of a record that should be refused.
 const REFUSED_AFTER: Duration = Duration::from_secs(3);
 
-/// The number of attempts for such a record. On a stalled machine, an attempt may time out without a response.
+/// The number of attempts for such a record. On a stalled machine, an attempt may time out without
+/// a response.
 const TRIES_MAX: usize = 8;
 
-/// The time to wait for a response that may never arrive. A planted defect does respond, so a slow machine gets more
-/// time for it.
+/// The time to wait for a response that may never arrive. A planted defect does respond, so a slow
+/// machine gets more time for it.
 pub fn answered_after() -> Duration {
     if has_defect() { PATIENCE / 2 } else { REFUSED_AFTER }
 }
@@ -86,14 +87,15 @@ impl Machine {
         assert!(self.broker.take().unwrap().stop(), "the stop was not clean");
     }
 
-    /// Waits until all logs are synced. With a planted defect, an acknowledgement may precede its sync, which would
-    /// then trigger the fault that is planned for the next record.
+    /// Waits until all logs are synced. With a planted defect, an acknowledgement may precede its
+    /// sync, which would then trigger the fault that is planned for the next record.
     pub fn wait_for_syncs(&self) {
         let queue = r#"thalweg_sync_queue_logs{directory="/data"}"#;
         until_blocking("all logs are synced", || self.metric(queue) == Some(0.0));
     }
 
-    /// Cuts the power: the disk no longer responds, the broker ends, and `crash` determines the remaining data.
+    /// Cuts the power: the disk no longer responds, the broker ends, and `crash` determines the
+    /// remaining data.
     pub fn lose_power(&mut self, crash: Crash) {
         self.disk.crash_at_sync(1);
         self.disk.crash_at_write(1);
@@ -147,7 +149,8 @@ impl Machine {
         delivered
     }
 
-    /// Produces a record that must be refused, until the error contains one of these reasons. Returns the error.
+    /// Produces a record that must be refused, until the error contains one of these reasons.
+    /// Returns the error.
     pub fn refused(&mut self, partition: i32, value: &str, reasons: &[&str]) -> String {
         let mut told = Vec::new();
         for _ in 0..TRIES_MAX {
@@ -160,8 +163,8 @@ impl Machine {
         panic!("expected one of {reasons:?}, got {told:?}");
     }
 
-    /// Produces a record during a fault, and waits until the fault has happened. An acknowledgement must be correct
-    /// even then.
+    /// Produces a record during a fault, and waits until the fault has happened. An acknowledgement
+    /// must be correct even then.
     pub fn publish_into(&mut self, partition: i32, value: &str, fault: impl Fn(&SimDisk) -> bool) {
         let (client, record) = (self.client(), value.to_owned());
         let mut publishing = self.spawn(async move {

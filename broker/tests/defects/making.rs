@@ -9,8 +9,8 @@ use crate::machine::{Machine, TOPIC};
 /// The folders of both partitions are created concurrently.
 const PARTITIONS: i32 = 2;
 
-/// After a crash between the creation of a folder and that of its metadata file, the next start must not treat the
-/// folder as complete: the partition would remain offline.
+/// After a crash between the creation of a folder and that of its metadata file, the next start
+/// must not treat the folder as complete: the partition would remain offline.
 #[test]
 fn power_cut_while_a_topic_is_created() {
     for survivors in [Survivors::Nothing, Survivors::Everything] {

@@ -41,8 +41,8 @@ fn duplicate_waits_for_the_sync_unless_defective() {
     assert_caught(&defects, |_| scenario());
 }
 
-/// Such a duplicate must not be refused immediately with the code that tells the producer that it is stored, because
-/// the original may still be lost.
+/// Such a duplicate must not be refused immediately with the code that tells the producer that it
+/// is stored, because the original may still be lost.
 #[test]
 fn evicted_duplicate_waits_for_the_sync_unless_defective() {
     fn scenario() -> Verdict {
@@ -85,7 +85,8 @@ fn nothing_above_the_high_watermark_is_deleted_unless_defective() {
         commit.unwrap().blocking_recv().unwrap();
         let deleted = one.partition.delete_below(Some(Offset::new(1)));
         demand(deleted.is_ok(), format!("{deleted:?}"))?;
-        // A blocked sync would hold the high watermark, too, but a wrong deletion would wait for that sync.
+        // A blocked sync would hold the high watermark, too, but a wrong deletion would wait for
+        // that sync.
         let epoch = one.lead_with_silent_follower();
         one.append(1, epoch).unwrap();
         let deleted = one.partition.delete_below(Some(Offset::new(2)));
@@ -145,7 +146,8 @@ fn read_of_a_partition_being_deleted() {
     assert_eq!(code, Err(ErrorCode::UnknownTopic));
 }
 
-/// A checkpoint that started before the deletion must not restore the entry, which would then remain forever.
+/// A checkpoint that started before the deletion must not restore the entry, which would then
+/// remain forever.
 #[test]
 fn checkpoints_omit_deleted_partitions() {
     let one = OnePartition::unsynced();

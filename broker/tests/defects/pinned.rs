@@ -1,5 +1,5 @@
-//! A client that does not read its responses keeps deleted segments on disk. They are counted, and the connection is
-//! closed when their space is needed.
+//! A client that does not read its responses keeps deleted segments on disk. They are counted, and
+//! the connection is closed when their space is needed.
 
 use std::path::PathBuf;
 

@@ -33,7 +33,8 @@ fn flusher_panic_takes_the_directory_offline() {
     machine.create_topic(1, &[]);
     machine.publish(0, "before");
     machine.panic_on("flusher");
-    // No thread is left to sync this record. Its producer must get an error immediately instead of a timeout.
+    // No thread is left to sync this record. Its producer must get an error immediately instead of
+    // a timeout.
     machine.refused(0, "never synced", &["offline"]);
     machine.assert_counted_and_not_ready("flusher");
     assert!(machine.get("/readyz").1.contains("flusher has panicked"));

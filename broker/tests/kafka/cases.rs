@@ -1,5 +1,5 @@
-//! Cases that broke users of other brokers that speak Kafka's protocol. Each test begins with the number of its case and the
-//! fault elsewhere.
+//! Cases that broke users of other brokers that speak Kafka's protocol. Each test begins with the
+//! number of its case and the fault elsewhere.
 //!
 //! Other files test these cases:
 //!
@@ -83,7 +83,8 @@ async fn consumer_gets_records_from_a_slow_disk() {
     );
 }
 
-/// Case 3: a batch that was sent again after a timeout failed with error 49, which ends the producer.
+/// Case 3: a batch that was sent again after a timeout failed with error 49, which ends the
+/// producer.
 #[tokio::test]
 async fn timed_out_batch_is_repeated() {
     let disk = SimDisk::new(1);
@@ -107,7 +108,8 @@ async fn timed_out_batch_is_repeated() {
     assert_eq!((repeated.error_code, repeated.base_offset), (ErrorCode::NONE, Offset::new(1)));
 }
 
-/// Case 4: sarama with a fixed version never asks for the versions of the broker, which closed the connection.
+/// Case 4: sarama with a fixed version never asks for the versions of the broker, which closed the
+/// connection.
 #[tokio::test]
 async fn sarama_sends_the_versions_of_release_2_8() {
     let (_fixture, mut client) = start_connected().await;
@@ -182,7 +184,8 @@ async fn requests_wait_until_groups_are_loaded() {
     assert_eq!(response.topics[0].partitions[0].committed_offset, Offset::new(9));
 }
 
-/// Case 17: while groups were loading, consumers learned that there was no offset, and read everything again.
+/// Case 17: while groups were loading, consumers learned that there was no offset, and read
+/// everything again.
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
 async fn loading_coordinator_reports_no_missing_offsets() {
@@ -267,7 +270,8 @@ async fn session_survives_clients_that_open_many() {
     assert_eq!((response.error_code, response.session_id), (ErrorCode::NONE, session_id));
 }
 
-/// Case 25: librdkafka up to 2.11 looks for single versions, and sent everything without compression if one was missing.
+/// Case 25: librdkafka up to 2.11 looks for single versions, and sent everything without
+/// compression if one was missing.
 #[tokio::test]
 async fn old_librdkafka_finds_the_versions_that_it_needs() {
     const NEEDED: [(ApiKey, i16); 17] = [
@@ -297,7 +301,8 @@ async fn old_librdkafka_finds_the_versions_that_it_needs() {
     }
 }
 
-/// Whether an entry is valid just after a restart: records or an error that makes clients ask again, never both.
+/// Whether an entry is valid just after a restart: records or an error that makes clients ask
+/// again, never both.
 fn is_valid(fetched: &FetchedPartition) -> bool {
     match fetched.error_code {
         ErrorCode::NONE => fetched_values(fetched) == ["a"] && fetched.high_watermark.get() == 1,

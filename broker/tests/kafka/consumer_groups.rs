@@ -1,5 +1,5 @@
-//! Consumers with the newer protocol (`group.protocol=consumer`): they join, get and release partitions, commit and leave with
-//! the requests of Kafka's clients.
+//! Consumers with the newer protocol (`group.protocol=consumer`): they join, get and release
+//! partitions, commit and leave with the requests of Kafka's clients.
 
 use std::time::Duration;
 
@@ -42,8 +42,8 @@ async fn start_with(change: impl FnOnce(&mut BrokerConfig)) -> Fixture {
     fixture
 }
 
-/// A consumer that sends heartbeats like Java's: the first one contains everything, later ones only changes, and each new
-/// assignment is acknowledged.
+/// A consumer that sends heartbeats like Java's: the first one contains everything, later ones only
+/// changes, and each new assignment is acknowledged.
 struct Consumer {
     client: KafkaClient,
     version: i16,
@@ -199,7 +199,8 @@ async fn partitions_are_released_before_others_get_them() {
     second.until_assigned(&[other]).await;
 }
 
-/// Java and librdkafka repeat automatic commits after error 113, but let the application handle it in others.
+/// Java and librdkafka repeat automatic commits after error 113, but let the application handle it
+/// in others.
 #[tokio::test]
 async fn consumer_commits_while_it_learns_a_new_epoch() {
     let fixture = start().await;

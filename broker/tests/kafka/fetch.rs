@@ -1,4 +1,5 @@
-//! Fetching as clients do it: from any offset, in every version, beside other requests on one connection.
+//! Fetching as clients do it: from any offset, in every version, beside other requests on one
+//! connection.
 
 use thalweg_broker::base::Millis;
 use thalweg_client::Record;
@@ -49,7 +50,8 @@ async fn client_skips_records_before_its_offset() {
     client.produce(7, "events", batch(&["d"])).await;
     let fetched = client.fetch(11, "events", 1).await;
     assert_eq!(fetched_values(&fetched), ["a", "b", "c", "d"], "whole batches");
-    // Even if it is larger than the client wants, one batch is returned: it could never continue otherwise.
+    // Even if it is larger than the client wants, one batch is returned: it could never continue
+    // otherwise.
     let mut request = fetch("events", 0, 0);
     (request.max_bytes, request.topics[0].partitions[0].partition_max_bytes) = (1, 1);
     let response = client.call(11, &request).await;
@@ -94,7 +96,8 @@ pub async fn entries_without_records_are_empty() {
     }
 }
 
-/// Clients that use one connection for everything, such as sarama, send a produce request behind a waiting fetch.
+/// Clients that use one connection for everything, such as sarama, send a produce request behind a
+/// waiting fetch.
 #[tokio::test]
 pub async fn produce_behind_a_long_poll_is_not_delayed() {
     let fixture = Fixture::start();
@@ -142,7 +145,8 @@ async fn session_remembers_partitions() {
     other.produce(7, "events", batch(&["a"])).await;
     let (_, response) = client.receive::<FetchRequest>(12).await;
     assert_eq!(fetched_values(&response.responses[0].partitions[0]), ["a"]);
-    // Sessions belong to their connections. After a new one, the client begins again with the old id.
+    // Sessions belong to their connections. After a new one, the client begins again with the old
+    // id.
     let lost = other.call(12, &next(3, 0)).await;
     assert_eq!(lost.error_code, ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
     let reopened = other.call(12, &open(session_id)).await;

@@ -313,7 +313,8 @@ async fn group_commits_two_hundred_times() {
     assert_eq!(committed(&mut client, 8, "g").await.0, 200);
 }
 
-/// Concurrent rebalances of several groups broke other brokers: live members got the error for unknown ones.
+/// Concurrent rebalances of several groups broke other brokers: live members got the error for
+/// unknown ones.
 #[tokio::test]
 async fn chained_groups_with_members_joining_all_the_time() {
     let fixture = start().await;

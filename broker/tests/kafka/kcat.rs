@@ -91,7 +91,8 @@ async fn transaction_before_the_upgrade_fails_with_a_reason() {
     assert!(!output.status.success() && errors.contains("metadata version 4"), "{errors}");
 }
 
-/// Up to release 2.11, librdkafka compresses only if certain versions are listed, and says nothing otherwise.
+/// Up to release 2.11, librdkafka compresses only if certain versions are listed, and says nothing
+/// otherwise.
 #[tokio::test]
 #[ignore = "needs kcat"]
 async fn old_librdkafka_compresses() {

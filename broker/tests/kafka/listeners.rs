@@ -1,4 +1,5 @@
-//! A client gets the addresses of the listener that it uses: those of another one may not be reachable for it.
+//! A client gets the addresses of the listener that it uses: those of another one may not be
+//! reachable for it.
 
 use thalweg_broker::config::{Address, Listener};
 use thalweg_protocol::kafka::describe_cluster::DescribeClusterRequest;

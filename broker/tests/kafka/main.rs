@@ -1,7 +1,7 @@
 //! Real brokers in this process, mostly one, and Kafka clients: real bytes on real sockets.
 //!
-//! The tests are named after what a client does. `client.rs` sends single requests in any version; kcat is the unmodified
-//! program.
+//! The tests are named after what a client does. `client.rs` sends single requests in any version;
+//! kcat is the unmodified program.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

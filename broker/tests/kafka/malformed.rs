@@ -1,5 +1,5 @@
-//! Requests that violate the format. The broker closes the connection, because responses have no place for such an error, and
-//! counts the request.
+//! Requests that violate the format. The broker closes the connection, because responses have no
+//! place for such an error, and counts the request.
 
 use thalweg_broker::base::ByteSize;
 use thalweg_harness::until_async;

@@ -55,7 +55,8 @@ fn check(codes: impl Iterator<Item = ErrorCode>) {
     assert_eq!((codes.len(), codes.iter().find(|it| **it != ErrorCode::NONE)), (TOPICS, None));
 }
 
-/// On a slow disk the broker's time for a request may end before all folders exist. The change holds all the same.
+/// On a slow disk the broker's time for a request may end before all folders exist. The change
+/// holds all the same.
 fn unless_late(code: ErrorCode) -> ErrorCode {
     if code == ErrorCode::REQUEST_TIMED_OUT { ErrorCode::NONE } else { code }
 }

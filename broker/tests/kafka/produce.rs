@@ -124,8 +124,8 @@ async fn idempotent_producer_repeats_a_batch() {
     }
 }
 
-/// The bytes of the stored batch differ from those that were sent, and after a change of the topic also from those that would
-/// be stored now.
+/// The bytes of the stored batch differ from those that were sent, and after a change of the topic
+/// also from those that would be stored now.
 #[tokio::test]
 async fn producer_repeats_a_recompressed_batch() {
     let fixture = Fixture::start();
@@ -161,7 +161,8 @@ pub async fn kafkajs_encodes_a_repeated_batch_anew() {
         let produced = client.produce(7, "events", encode(time, "once")).await;
         assert_eq!((produced.error_code, produced.base_offset), (ErrorCode::NONE, Offset::ZERO));
     }
-    // After a failed request kafkajs uses its sequence numbers again. Other records must not be taken for a duplicate.
+    // After a failed request kafkajs uses its sequence numbers again. Other records must not be
+    // taken for a duplicate.
     let produced = client.produce(7, "events", encode(2, "else")).await;
     assert_eq!(produced.error_code, ErrorCode::INVALID_REQUEST, "other records are no duplicate");
 }
@@ -188,7 +189,8 @@ async fn idle_producer_continues_its_sequence() {
     let mut client = KafkaClient::connect(&fixture).await;
     let (older, idle) = (new_id(&mut client).await, new_id(&mut client).await);
     assert_eq!(send_one(&mut client, idle, 0).await, ErrorCode::NONE);
-    // Accepted once the state of the idle one is discarded. No batch is repeated, which would be another reason.
+    // Accepted once the state of the idle one is discarded. No batch is repeated, which would be
+    // another reason.
     let mut sequence = 1_000_000;
     let accepted = async {
         while send_one(&mut client, older, sequence).await != ErrorCode::NONE {
@@ -199,7 +201,8 @@ async fn idle_producer_continues_its_sequence() {
     assert_eq!(send_one(&mut client, idle, 1).await, ErrorCode::NONE);
 }
 
-/// Sends one record again until it is accepted. Clients repeat a batch after the error that this expects.
+/// Sends one record again until it is accepted. Clients repeat a batch after the error that this
+/// expects.
 async fn send_again(client: &mut KafkaClient, producer: ProducerId, sequence: i32) {
     let accepted = async {
         loop {
@@ -331,15 +334,16 @@ async fn old_record_formats_are_refused_with_a_response() {
     for version in 0..=2 {
         let request = produce(1, &[("events", batch(&["v"]))]);
         let frame = request_frame(3, 1, None, &request).concat();
-        // Versions before 3 have no transactional id, which follows the header here: length, API, version, correlation id
-        // and a null client id.
+        // Versions before 3 have no transactional id, which follows the header here: length, API,
+        // version, correlation id and a null client id.
         let header_end = 4 + 2 + 2 + 4 + 2;
         let mut old = [&frame[..header_end], &frame[header_end + 2..]].concat();
         let length = u32::try_from(old.len() - 4).unwrap();
         old[..4].copy_from_slice(&length.to_be_bytes());
         old[7] = version;
         client.send_bytes(&vec![old.into()]).await;
-        // The response in version 2 has the form of version 3. Before that, some fields at the end are missing.
+        // The response in version 2 has the form of version 3. Before that, some fields at the end
+        // are missing.
         let missing = [12, 8, 0][usize::from(version)];
         let response = [&within(client.frame()).await.unwrap()[..], &[0; 12][..missing]].concat();
         let (_, response) = decode_response::<ProduceRequest>(3, response.into()).unwrap();

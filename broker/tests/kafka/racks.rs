@@ -1,4 +1,5 @@
-//! Consumers that name their rack, with both protocols. The leader is in the rack "north", its follower in "south".
+//! Consumers that name their rack, with both protocols. The leader is in the rack "north", its
+//! follower in "south".
 
 use thalweg_broker::config::Address;
 use thalweg_client::StartAt;

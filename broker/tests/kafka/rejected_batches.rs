@@ -1,4 +1,5 @@
-//! Batches that are refused. The error decides what a client does: send the batch again, or tell its user.
+//! Batches that are refused. The error decides what a client does: send the batch again, or tell
+//! its user.
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS, checksum};
@@ -32,7 +33,8 @@ fn at(time: i64) -> Bytes {
     builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE)
 }
 
-/// A message in the format before batches: offset, size, checksum, magic, attributes, time, no key, and a value.
+/// A message in the format before batches: offset, size, checksum, magic, attributes, time, no key,
+/// and a value.
 fn old_message(magic: u8) -> Bytes {
     let time: &[u8] = if magic == 0 { &[] } else { &[0; 8] };
     let content = [&[magic, 0], time, &[0xff; 4], &[0, 0, 0, 1], b"v"].concat();

@@ -1,8 +1,9 @@
-//! Replays what real clients sent to a real Kafka, and compares our responses with Kafka's, field by field.
+//! Replays what real clients sent to a real Kafka, and compares our responses with Kafka's, field
+//! by field.
 //!
-//! `make kafka-record` has written the transcripts in `tests/golden/kafka`. Each is replayed to a broker of its own, in the
-//! recorded order of requests and responses. The responses may only differ as `replay/differences.txt` says, and every difference
-//! in that list has to occur.
+//! `make kafka-record` has written the transcripts in `tests/golden/kafka`. Each is replayed to a
+//! broker of its own, in the recorded order of requests and responses. The responses may only
+//! differ as `replay/differences.txt` says, and every difference in that list has to occur.
 
 mod allowed;
 mod compare;
@@ -89,7 +90,8 @@ async fn replay(transcript: &Transcript) -> Vec<String> {
                 let title = exchange.title();
                 let kafkas = exchange.decode(exchange.response.as_ref().unwrap());
                 let mut ours = receive(exchange, connection).await;
-                // The request that causes the rebalance may still be on its way. Members repeat heartbeats, too.
+                // The request that causes the rebalance may still be on its way. Members repeat
+                // heartbeats, too.
                 let rebalances = error_code(&kafkas) == Some(ErrorCode::REBALANCE_IN_PROGRESS);
                 let deadline = Instant::now() + PATIENCE;
                 while rebalances && error_code(&ours) == Some(ErrorCode::NONE) {

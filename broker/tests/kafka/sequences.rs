@@ -1,4 +1,5 @@
-//! The sequence numbers of idempotent producers: what a client gets for a batch that comes twice, too early or too late.
+//! The sequence numbers of idempotent producers: what a client gets for a batch that comes twice,
+//! too early or too late.
 
 use thalweg_protocol::kafka::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use thalweg_protocol::kafka::produce::{ProduceRequest, ProducedPartition};
@@ -58,7 +59,8 @@ async fn batches_in_one_packet_are_judged_in_order() {
     let (_fixture, mut client) = start_with_events().await;
     let given = client.call(4, &InitProducerIdRequest::default()).await;
     let large = "v".repeat(40_000);
-    // Sequence, value and the expected offset: with a duplicate, a gap, other bytes, and a batch that is too large to queue.
+    // Sequence, value and the expected offset: with a duplicate, a gap, other bytes, and a batch
+    // that is too large to queue.
     let batches = [
         (0, "a", 0),
         (1, "b", 1),

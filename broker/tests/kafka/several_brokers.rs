@@ -1,4 +1,5 @@
-//! Two brokers: clients that ask the wrong one, tools that ask a follower on purpose, and a broker that is away.
+//! Two brokers: clients that ask the wrong one, tools that ask a follower on purpose, and a broker
+//! that is away.
 
 use thalweg_broker::config::Address;
 use thalweg_harness::{until, until_async};
@@ -23,7 +24,8 @@ use crate::data::{batch, fetch, fetched_values, idempotent_batch, produce};
 use crate::groups::{Member, commit, offset_fetch};
 use crate::support::{Fixture, within};
 
-/// The controller comes last, so that it is dropped last: the other broker sends it a request when it stops.
+/// The controller comes last, so that it is dropped last: the other broker sends it a request when
+/// it stops.
 async fn start() -> [Fixture; 2] {
     let controller = Fixture::start_with(|config| config.groups.offsets_partitions = 1);
     let port = controller.broker().addresses()[0].port();
@@ -149,7 +151,8 @@ async fn member_at_another_broker_finds_its_coordinator() {
     assert_eq!(joined.await, ErrorCode::MEMBER_ID_REQUIRED);
 }
 
-/// `kafka-replica-verification` and `kafka-transactions describe-producers --broker-id` ask each replica.
+/// `kafka-replica-verification` and `kafka-transactions describe-producers --broker-id` ask each
+/// replica.
 #[tokio::test]
 async fn follower_answers_tools_that_compare_replicas() {
     let brokers = start().await;

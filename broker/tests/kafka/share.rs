@@ -1,4 +1,5 @@
-//! Share groups with the requests of Kafka's clients: members, sessions, acknowledgements, settings and offsets.
+//! Share groups with the requests of Kafka's clients: members, sessions, acknowledgements, settings
+//! and offsets.
 
 use thalweg_broker::base::ByteSize;
 use thalweg_client::{CommitOffset, NewQueue};
@@ -205,7 +206,8 @@ async fn heartbeat_creates_a_group_with_its_settings() {
     assert_eq!(member.acquire(10, &[]).await, [(0, 3, 1)]);
 }
 
-/// The backlog of one topic can serve each fetch at once. The other topic must be opened and scanned all the same.
+/// The backlog of one topic can serve each fetch at once. The other topic must be opened and
+/// scanned all the same.
 #[tokio::test]
 async fn backlog_does_not_starve_another_partition() {
     const BACKLOG: usize = 1_500;

@@ -1,4 +1,5 @@
-//! Clients that name topics by id: the Java clients, franz-go and kafka-python do so in every request once they know the id.
+//! Clients that name topics by id: the Java clients, franz-go and kafka-python do so in every
+//! request once they know the id.
 
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::delete_topics::DeleteTopicsRequest;

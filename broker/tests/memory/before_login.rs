@@ -29,7 +29,8 @@ async fn stall_in_handshake(broker: &Secured) -> TcpStream {
     socket
 }
 
-/// Sends 32,000 bytes of the largest token, and then 16,000 bytes of the largest record. Frees the client's state of TLS.
+/// Sends 32,000 bytes of the largest token, and then 16,000 bytes of the largest record. Frees the
+/// client's state of TLS.
 async fn stall_in_token(broker: &Secured) -> TcpStream {
     let socket = TcpStream::connect(broker.address()).await.unwrap();
     let (config, name) = (client_config(&broker.authority.trust(), None), server_name("localhost"));

@@ -1,7 +1,9 @@
-//! The heap of a cluster levels off while topics are created, used and deleted, and connections take little before their login.
+//! The heap of a cluster levels off while topics are created, used and deleted, and connections
+//! take little before their login.
 //!
-//! The brokers run in this process, whose allocator counts the bytes that are not freed. Other tests would be counted too, so
-//! they take turns. `N=20` runs long enough to fill every bounded list of past changes, and then allows almost no growth.
+//! The brokers run in this process, whose allocator counts the bytes that are not freed. Other
+//! tests would be counted too, so they take turns. `N=20` runs long enough to fill every bounded
+//! list of past changes, and then allows almost no growth.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -34,8 +36,9 @@ const TOPICS_AT_ONCE: usize = 5;
 /// The topics of each of the test's two halves. `N` multiplies this.
 const TOPICS: usize = 100;
 
-/// The bytes that a topic may leave on one broker while the bounded lists of past changes still grow: its entries in the
-/// voter's log and among those for observers, the responses to its requests, and its id. Together they need about 4,000.
+/// The bytes that a topic may leave on one broker while the bounded lists of past changes still
+/// grow: its entries in the voter's log and among those for observers, the responses to its
+/// requests, and its id. Together they need about 4,000.
 const FILLING_BYTES_MAX: usize = 10_000;
 
 /// From this number of topics on, those lists are full, except the list of 10,000 ids.
@@ -58,8 +61,8 @@ async fn create_use_and_delete(client: &Client, producer: &Producer, number: usi
     within(admin.delete_topic(&name)).await.unwrap();
 }
 
-/// Lets these topics come and go. Returns the smallest heap during the last quarter of them: buffers come and go too, and
-/// the voters shorten their logs in steps.
+/// Lets these topics come and go. Returns the smallest heap during the last quarter of them:
+/// buffers come and go too, and the voters shorten their logs in steps.
 async fn churn(cluster: &Cluster, topics: std::ops::Range<usize>) -> usize {
     let (measured_from, mut smallest) = (topics.end - topics.len() / 4, usize::MAX);
     for first in topics.step_by(TOPICS_AT_ONCE) {

@@ -155,7 +155,8 @@ async fn repeated_group_is_described_once() {
     assert!(error.message.contains("readers"), "{error}");
 }
 
-/// Each connection may leave a response unread, but together they must not exceed the configured memory.
+/// Each connection may leave a response unread, but together they must not exceed the configured
+/// memory.
 #[tokio::test]
 async fn unread_responses_leave_memory_to_others() {
     const ANSWERS: &str = "thalweg_answer_memory_bytes";

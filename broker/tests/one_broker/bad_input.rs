@@ -1,5 +1,5 @@
-//! Invalid bytes on a raw socket: the client gets a typed error or a closed connection, and the broker continues to
-//! serve others.
+//! Invalid bytes on a raw socket: the client gets a typed error or a closed connection, and the
+//! broker continues to serve others.
 
 use bytes::{Bytes, BytesMut};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
@@ -336,7 +336,8 @@ fn numbered_batch(producer: i64, sequence: i32) -> Bytes {
     builder.build(ProducerId::new(producer), ProducerEpoch::new(0), Sequence::new(sequence))
 }
 
-/// If a client could use an id before it is assigned, the first batches of its later owner would look like duplicates.
+/// If a client could use an id before it is assigned, the first batches of its later owner would
+/// look like duplicates.
 #[tokio::test]
 async fn unassigned_producer_ids_are_refused() {
     let fixture = Fixture::start();
@@ -383,7 +384,8 @@ async fn old_repetition_is_a_duplicate() {
     assert!(errors[0].message.starts_with("events:0: stored already"), "{}", errors[0]);
 }
 
-/// With the same next epoch, the batches of each process would be treated as duplicates of the other's.
+/// With the same next epoch, the batches of each process would be treated as duplicates of the
+/// other's.
 #[tokio::test]
 async fn processes_with_same_identity_get_different_ones() {
     let fixture = Fixture::start();

@@ -45,8 +45,8 @@ async fn disk_reads_are_counted() {
     publish(&producer, "old", 0, &sent).await;
     drop((producer, client));
     let cold = "thalweg_cold_fetched_bytes_total{topic=\"old\"}";
-    // The question whether a page is in memory makes the kernel read ahead. On a busy machine, the pages can arrive before
-    // the broker has its answer, so that an attempt counts nothing.
+    // The question whether a page is in memory makes the kernel read ahead. On a busy machine, the
+    // pages can arrive before the broker has its answer, so that an attempt counts nothing.
     let mut first = 0.0;
     for _ in 0..ATTEMPTS {
         // After a restart, nothing is mapped or prefetched.

@@ -1,4 +1,5 @@
-//! Compaction on a real broker, on request and automatically, with readers before, during and after a run.
+//! Compaction on a real broker, on request and automatically, with readers before, during and after
+//! a run.
 
 use std::collections::BTreeMap;
 

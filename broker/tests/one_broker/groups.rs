@@ -1,4 +1,5 @@
-//! Groups in a whole broker: offsets survive restarts, lag, and the internal topic that only the broker writes.
+//! Groups in a whole broker: offsets survive restarts, lag, and the internal topic that only the
+//! broker writes.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -178,7 +179,8 @@ async fn skip_damage_loads_the_remaining_groups() {
     assert_eq!(committed[0].offset, Offset::new(2), "the last commit is lost, and only that");
     assert!(!fixture.get("/readyz").await.1.contains("__consumer_offsets"));
 
-    // The broker writes the remaining state again and deletes the damaged segment, so the setting is no longer needed.
+    // The broker writes the remaining state again and deletes the damaged segment, so the setting
+    // is no longer needed.
     let folder = groups_folder(&fixture);
     until("the damaged segment is deleted", || !folder.join(FIRST_SEGMENT).exists()).await;
     assert!(fixture.stop());

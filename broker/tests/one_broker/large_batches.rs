@@ -1,5 +1,5 @@
-//! Batches with a large uncompressed size are checked outside the connections' tasks, one at a time, but keep their
-//! order.
+//! Batches with a large uncompressed size are checked outside the connections' tasks, one at a
+//! time, but keep their order.
 
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -71,7 +71,8 @@ async fn decompression_bomb_is_refused() {
     assert!(error.message.contains("33554432"), "{error}");
 }
 
-/// The number of waiting batches is limited: the next one is refused immediately, and small batches still work.
+/// The number of waiting batches is limited: the next one is refused immediately, and small batches
+/// still work.
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
 async fn too_many_large_batches_at_once_are_refused() {

@@ -69,7 +69,8 @@ async fn stalled_frame_releases_its_memory() {
     let mut staller = Raw::open(&fixture).await;
     staller.stream.write_all(&(1_u32 << 20).to_be_bytes()).await.unwrap();
     staller.stream.write_all(&[0; 10]).await.unwrap();
-    // A request above the size that needs no reservation requires memory that the stalled client holds.
+    // A request above the size that needs no reservation requires memory that the stalled client
+    // holds.
     let producer = client.producer().build().await.unwrap();
     let large = "x".repeat(300_000);
     let receipt = producer.send(thalweg_client::Record::to("shared").value(&large)).await.unwrap();

@@ -100,7 +100,8 @@ async fn full_disk_refuses_writes_but_not_reads() {
     fixture.restart_with(|config| config.storage.free_bytes_min = ByteSize::gib(1024 * 1024));
     let client = fixture.client();
     assert_eq!(read(&client, "kept", 10).await.len(), 10);
-    // The producer retries until its timeout. On a stalled machine this may pass without a response, so try again.
+    // The producer retries until its timeout. On a stalled machine this may pass without a
+    // response, so try again.
     let refused = async {
         loop {
             let patience = std::time::Duration::from_millis(500);

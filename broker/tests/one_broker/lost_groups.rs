@@ -1,5 +1,5 @@
-//! A partition of `__consumer_offsets` whose files are lost: it is reported, requests name the reason, and
-//! `groups.skip_damage` continues without it.
+//! A partition of `__consumer_offsets` whose files are lost: it is reported, requests name the
+//! reason, and `groups.skip_damage` continues without it.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! A single broker whose metadata has lost changes names the loss, and deletes nothing by the older settings. Each test
-//! follows the advice in the messages.
+//! A single broker whose metadata has lost changes names the loss, and deletes nothing by the older
+//! settings. Each test follows the advice in the messages.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,8 @@ fn with_quick_retention(config: &mut BrokerConfig) {
     config.storage.checkpoint_interval_ms = Millis::new(20);
 }
 
-/// A stopped broker whose topic keeps its records, and a copy of the metadata from when the topic kept nothing.
+/// A stopped broker whose topic keeps its records, and a copy of the metadata from when the topic
+/// kept nothing.
 struct Site {
     fixture: Fixture,
     older: PathBuf,

@@ -1,5 +1,5 @@
-//! One real broker in this process with the real client, sockets and files. Covers errors in wiring, codecs, waits and
-//! restarts that unit tests cannot find.
+//! One real broker in this process with the real client, sockets and files. Covers errors in
+//! wiring, codecs, waits and restarts that unit tests cannot find.
 //!
 //! Each test has its own broker, on free ports, in a temporary folder.
 #![allow(

@@ -24,8 +24,9 @@ impl Shown {
         Self(body)
     }
 
-    /// Polls until `series` has this value, then reads all metrics once more. Events in other tasks are counted with a
-    /// delay, and a counter that is updated before `series` may have been read before it.
+    /// Polls until `series` has this value, then reads all metrics once more. Events in other tasks
+    /// are counted with a delay, and a counter that is updated before `series` may have been read
+    /// before it.
     pub async fn once(fixture: &Fixture, series: &str, value: f64) -> Self {
         until_async(&format!("{series} is {value}"), async || {
             let found = Self::now(fixture).await.find(series);
@@ -253,7 +254,8 @@ async fn in_flight_requests_end_with_the_connection() {
     Shown::once(&fixture, "thalweg_requests_in_flight", 0.0).await;
 }
 
-/// Prometheus sees no increase in a series that starts above 0, so the first burst of errors would not trigger an alert.
+/// Prometheus sees no increase in a series that starts above 0, so the first burst of errors would
+/// not trigger an alert.
 #[tokio::test]
 async fn counters_of_alerts_begin_at_zero() {
     let fixture = Fixture::start();

@@ -163,8 +163,8 @@ async fn order_in_many_partitions_with_one_flusher() {
     }
 }
 
-/// The flusher already knows of bytes that may wait for 5 s, but the following ones may not. Ten such waits would
-/// exceed the timeout.
+/// The flusher already knows of bytes that may wait for 5 s, but the following ones may not. Ten
+/// such waits would exceed the timeout.
 #[tokio::test]
 async fn producer_works_across_durability_changes() {
     let fixture = Fixture::start();

@@ -1,4 +1,5 @@
-//! Queues through the native protocol: locks, key order, retries, dead letters, restarts, and bad input.
+//! Queues through the native protocol: locks, key order, retries, dead letters, restarts, and bad
+//! input.
 
 use std::time::Duration;
 

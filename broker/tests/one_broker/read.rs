@@ -45,8 +45,8 @@ async fn read_from_every_offset_across_segments() {
     }
 }
 
-/// The order of partitions must change between responses. Otherwise the last partitions of a backlog are read only
-/// after the first ones have ended.
+/// The order of partitions must change between responses. Otherwise the last partitions of a
+/// backlog are read only after the first ones have ended.
 #[tokio::test]
 async fn small_responses_alternate_between_partitions() {
     let fixture = Fixture::start();

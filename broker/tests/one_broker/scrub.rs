@@ -34,7 +34,8 @@ async fn scrub_finds_a_flipped_bit() {
     let directory = fixture.data().display().to_string();
     let found = format!("thalweg_corrupt_ranges_total{{directory=\"{directory}\"}}");
     Shown::once(&fixture, &found, 1.0).await;
-    // Damage is counted immediately, the bytes of a segment at its end, and the pass at the end of all segments.
+    // Damage is counted immediately, the bytes of a segment at its end, and the pass at the end of
+    // all segments.
     let bytes = format!("thalweg_scrubbed_bytes_total{{directory=\"{directory}\"}}");
     let shown = async |series: &str| Shown::now(&fixture).await.get(series);
     until_async("the segment is scrubbed", async || shown(&bytes).await > 16_000.0).await;

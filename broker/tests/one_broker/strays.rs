@@ -1,5 +1,5 @@
-//! Partitions that an older copy of the metadata does not know: their folders are set aside, and used again when the
-//! metadata has the partitions again.
+//! Partitions that an older copy of the metadata does not know: their folders are set aside, and
+//! used again when the metadata has the partitions again.
 
 use std::path::PathBuf;
 
@@ -10,8 +10,8 @@ use crate::support::{Fixture, create, numbered, publish, read, values, within};
 
 const TOPIC: &str = "events";
 
-/// A stopped broker with three partitions and records in the last one, whose metadata is from before the last two were
-/// added. Returns the path of the newest metadata, too.
+/// A stopped broker with three partitions and records in the last one, whose metadata is from
+/// before the last two were added. Returns the path of the newest metadata, too.
 async fn with_older_metadata() -> (Fixture, PathBuf) {
     let mut fixture = Fixture::start();
     create(&fixture.client(), TOPIC, 1, &[]).await;
@@ -74,7 +74,8 @@ async fn partitions_added_again_have_their_records() {
     assert_eq!(values(&read(&fixture.client(), TOPIC, 5).await)[4], "last");
 }
 
-/// The older metadata is restored twice. The first time the partitions are added again and written to.
+/// The older metadata is restored twice. The first time the partitions are added again and written
+/// to.
 #[tokio::test]
 async fn folders_are_set_aside_twice() {
     let (mut fixture, _) = with_older_metadata().await;

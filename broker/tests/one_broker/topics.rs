@@ -69,7 +69,8 @@ async fn segment_may_be_smaller_than_largest_batch() {
     assert_eq!(error.code(), Some(ErrorCode::BatchTooLarge), "{error}");
 }
 
-/// The producer does not know the topic's limits: it learns from refusals, also while it has batches in flight.
+/// The producer does not know the topic's limits: it learns from refusals, also while it has
+/// batches in flight.
 #[tokio::test]
 async fn producer_splits_batches_that_topic_refuses() {
     let fixture = Fixture::start();
@@ -137,8 +138,8 @@ async fn recreated_topic_is_empty() {
     assert_ne!(first.id, second.id);
     let partition = &admin.describe_topic("again").await.unwrap().partitions[0];
     assert_eq!(partition.log_end.get(), 0);
-    // A record for the old topic must not be stored in the new one. Its producer gets an error, and the next record
-    // goes to the new topic.
+    // A record for the old topic must not be stored in the new one. Its producer gets an error, and
+    // the next record goes to the new topic.
     let receipt = producer.send(Record::to("again").value("meant for the old one")).await.unwrap();
     let told = within(receipt).await.unwrap_err();
     assert!(matches!(told, SendError::TopicReplaced { .. }), "{told:?}");

@@ -1,4 +1,5 @@
-//! A fetch that waits skips idle partitions, and still returns the records of all partitions that have changed.
+//! A fetch that waits skips idle partitions, and still returns the records of all partitions that
+//! have changed.
 
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::native::{

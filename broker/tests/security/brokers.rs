@@ -1,4 +1,5 @@
-//! Connections between brokers: TLS in each mix of modes, two secrets, and proofs that are meant for another connection.
+//! Connections between brokers: TLS in each mix of modes, two secrets, and proofs that are meant
+//! for another connection.
 //!
 //! The proofs are computed here as `docs/formats/native-protocol.md` describes them.
 
@@ -30,7 +31,8 @@ use crate::support::ADMIN_PASSWORD;
 const OLD: &str = "the old secret of the test";
 const NEW: &str = "the new secret of the test";
 
-/// Authenticates as a joining broker that expects the broker `expected`. An empty secret stands for none.
+/// Authenticates as a joining broker that expects the broker `expected`. An empty secret stands for
+/// none.
 async fn authenticate(
     raw: &mut Raw,
     secret: &str,
@@ -104,7 +106,8 @@ async fn replicate(cluster: &Cluster) {
     assert!(read_values(&client, "events", 2).await == [value.clone(), value]);
 }
 
-/// A process at the address of the stopped broker 2 could pass its callers on to broker 1, and then act in their name.
+/// A process at the address of the stopped broker 2 could pass its callers on to broker 1, and then
+/// act in their name.
 #[tokio::test]
 async fn proof_for_another_broker_is_refused() {
     let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
@@ -162,7 +165,8 @@ async fn connections_of_one_host_do_not_evict_a_broker() {
     broker.call(&ProbeRequest {}).await.unwrap().unwrap();
 }
 
-/// The first bytes of connections that never log in: silence, the start of TLS, a wrong password, and a broker without a proof.
+/// The first bytes of connections that never log in: silence, the start of TLS, a wrong password,
+/// and a broker without a proof.
 fn fruitless_openings() -> [Vec<u8>; 4] {
     let mechanism = kafka_frame(1, &SaslHandshakeRequest { mechanism: "PLAIN".to_owned() });
     let auth_bytes = "\0admin\0a wrong password".to_owned().into();
@@ -183,7 +187,8 @@ async fn until_unfenced(cluster: &Cluster, count: usize) {
     until("all brokers are unfenced", || unfenced() == count).await;
 }
 
-/// The limits are a tenth of the defaults, so that the test needs few descriptors. No connection reaches its deadline.
+/// The limits are a tenth of the defaults, so that the test needs few descriptors. No connection
+/// reaches its deadline.
 #[tokio::test]
 #[ignore = "slow: opens 5,000 connections"]
 async fn flood_from_one_host_keeps_out_no_user_and_no_broker() {
@@ -252,7 +257,8 @@ async fn enforce_accepts_no_broker_without_a_secret() {
     assert_eq!(call_in_plain(&at, NEW, 1).await, Ok(()));
 }
 
-/// The pairs of settings that meet during the rolling restarts of a migration, and of a change of the secret.
+/// The pairs of settings that meet during the rolling restarts of a migration, and of a change of
+/// the secret.
 #[tokio::test]
 #[ignore = "slow: starts four clusters"]
 async fn neighbouring_steps_of_a_migration_work_together() {
@@ -305,7 +311,8 @@ async fn required_and_off_refuse_each_other() {
     }
 }
 
-/// The brokers resolve the names of `join` themselves, and must still check the certificates against the names.
+/// The brokers resolve the names of `join` themselves, and must still check the certificates
+/// against the names.
 #[tokio::test]
 async fn cluster_forms_with_certificates_for_names_only() {
     let (keys, mut cluster) = (Keys::new(), Cluster::start(0));

@@ -1,6 +1,7 @@
 //! Quotas slow clients down in both protocols, and lose no record.
 //!
-//! Most tests run up a debt of minutes, so that their results do not depend on the speed of the machine.
+//! Most tests run up a debt of minutes, so that their results do not depend on the speed of the
+//! machine.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -152,7 +153,8 @@ impl Connection {
         }
     }
 
-    /// Receives the response to a produce: the offset of the record, and whether there is a throttle time.
+    /// Receives the response to a produce: the offset of the record, and whether there is a
+    /// throttle time.
     async fn produced(&mut self) -> (i64, bool) {
         let frame = self.caller.receive().await.expect("the broker has closed the connection");
         match self.protocol {
@@ -178,8 +180,8 @@ impl Connection {
         self.produced().await
     }
 
-    /// Fetches from the start, and would wait long for three records. Returns the number of records, and whether there is a
-    /// throttle time.
+    /// Fetches from the start, and would wait long for three records. Returns the number of
+    /// records, and whether there is a throttle time.
     async fn fetch(&mut self) -> (usize, bool) {
         let (bytes_min, wait_ms, offset) =
             (u16::try_from(3 * VALUE_BYTES).unwrap(), 600_000, Offset::new(0));
@@ -236,7 +238,8 @@ impl Connection {
         (records.len() / VALUE_BYTES, is_throttled)
     }
 
-    /// Searches for a text that no record has. Returns the offset at which to resume, and whether there is a throttle time.
+    /// Searches for a text that no record has. Returns the offset at which to resume, and whether
+    /// there is a throttle time.
     async fn find(&mut self) -> (i64, bool) {
         let request = native::FindRecordsRequest {
             topic: self.topic,
@@ -318,7 +321,8 @@ async fn handling_time_counts_except_for_heartbeats() {
     assert_eq!(limited.connect(Protocol::Native).await.produce().await, (0, true));
 }
 
-/// A queued batch is written after its request was handled. A write of one second uses up the quota of 100 seconds.
+/// A queued batch is written after its request was handled. A write of one second uses up the quota
+/// of 100 seconds.
 #[tokio::test]
 async fn queued_appends_count_as_handling_time() {
     let (disk, mut secured) = (SimDisk::new(1), Secured::new(TlsMode::Off, AccessMode::Enforce));

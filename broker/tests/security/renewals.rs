@@ -1,4 +1,5 @@
-//! A change of the key files never locks clients out, and a start warns of a certificate that would.
+//! A change of the key files never locks clients out, and a start warns of a certificate that
+//! would.
 
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! TLS on listeners and on HTTP: each mode with each kind of client, the bytes of large responses, and changes of the key files.
+//! TLS on listeners and on HTTP: each mode with each kind of client, the bytes of large responses,
+//! and changes of the key files.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -107,7 +108,8 @@ async fn mode_of_a_listener_does_not_apply_to_brokers() {
     assert_eq!(refusal.code, ErrorCode::TlsRequired);
 }
 
-/// The client sends all requests before it reads, so that both requests and responses wait within the broker's stream.
+/// The client sends all requests before it reads, so that both requests and responses wait within
+/// the broker's stream.
 #[tokio::test]
 async fn fetches_have_the_same_bytes_with_and_without_tls() {
     const FETCHES: i32 = 40;
@@ -136,7 +138,8 @@ async fn fetches_have_the_same_bytes_with_and_without_tls() {
     }
 }
 
-/// Relays one connection to `broker`, with the client's bytes in pieces that end within TLS records.
+/// Relays one connection to `broker`, with the client's bytes in pieces that end within TLS
+/// records.
 async fn relay_in_pieces(broker: &Address) -> Address {
     let listener = TcpListener::bind((HOST, 0)).await.unwrap();
     let relay = Address { port: listener.local_addr().unwrap().port(), ..broker.clone() };
@@ -155,7 +158,8 @@ async fn relay_in_pieces(broker: &Address) -> Address {
     relay
 }
 
-/// The broker lets a large request gather in its socket. It must never wait for more bytes than the client has yet to send.
+/// The broker lets a large request gather in its socket. It must never wait for more bytes than the
+/// client has yet to send.
 #[tokio::test]
 async fn requests_in_pieces_are_served_at_any_size() {
     let keys = Keys::new();
@@ -169,7 +173,8 @@ async fn requests_in_pieces_are_served_at_any_size() {
     }
 }
 
-/// A truncated file stands in for a failing disk: encrypting from its map would end this process with `SIGBUS`.
+/// A truncated file stands in for a failing disk: encrypting from its map would end this process
+/// with `SIGBUS`.
 #[tokio::test]
 async fn lost_pages_of_a_response_end_only_its_connection() {
     let keys = Keys::new();

@@ -45,7 +45,8 @@ impl World {
         self.delete_in_led_logs(index, |rng, end| Offset::new(rng.i64(0..=end.get())))
     }
 
-    /// Whether only producers and consumers use the topic, so that the checks need none of its records.
+    /// Whether only producers and consumers use the topic, so that the checks need none of its
+    /// records.
     fn is_plain(&self) -> bool {
         let has_readers = self.transactions.is_some() || self.queue.is_some();
         !has_readers && self.migration.is_none() && self.tiering.is_none()
@@ -58,7 +59,8 @@ impl World {
         }
     }
 
-    /// Applies retention to the logs that this machine leads. If the checks need records, deletes only the others, on request.
+    /// Applies retention to the logs that this machine leads. If the checks need records, deletes
+    /// only the others, on request.
     pub fn expire_records(&mut self, index: usize) {
         if !self.is_plain() {
             self.delete_in_led_logs(index, |_, end| end);
@@ -92,8 +94,8 @@ impl World {
                 deleted |= self.delete_tiered(index, &partition, before);
                 continue;
             }
-            // Only a leader accepts the request. On a full disk it may delete the records and then fail to store the new log
-            // start.
+            // Only a leader accepts the request. On a full disk it may delete the records and then
+            // fail to store the new log start.
             let taken = partition.delete_below(Some(before));
             self.invariants.deleted(partition.at(), partition.reader().local_start());
             self.excuse_deletion(partition.at(), partition.reader().local_start());
@@ -102,14 +104,16 @@ impl World {
         deleted
     }
 
-    /// Has the controller move the leaderships to other brokers, and closes the logs a little later.
+    /// Has the controller move the leaderships to other brokers, and closes the logs a little
+    /// later.
     pub fn begin_clean_stop(&mut self, index: usize) -> bool {
         let Some(controller) = &mut self.machines[self.controller].process else { return false };
         let image = controller.core.image();
         let Some(known) = image.broker(broker_of(index)) else { return false };
         let (broker, broker_epoch) = (known.id, known.epoch);
         let request = ControllerRequest::StopBroker { broker, broker_epoch };
-        // Stop whatever the response is: the change may take effect even if the controller's disk has failed.
+        // Stop whatever the response is: the change may take effect even if the controller's disk
+        // has failed.
         drop(controller.change(&request));
         let Some(address) = self.address(Node::Broker(index)) else { return false };
         let after = Duration::from_millis(self.rng.u64(50..500));
@@ -123,7 +127,8 @@ impl World {
         self.alter_topic(TOPIC, None, vec![("segment.bytes", bytes)])
     }
 
-    /// Changes the topic from `synced` to `replicated`, or back. A mixed history has a topic of its own for that.
+    /// Changes the topic from `synced` to `replicated`, or back. A mixed history has a topic of its
+    /// own for that.
     pub fn alter_durability(&mut self) -> bool {
         let Some(image) = self.controller().map(|it| it.core.image()) else { return false };
         let topic = image.topic_named(LOSSY).or_else(|| image.topic_named(TOPIC)).unwrap();
@@ -138,8 +143,8 @@ impl World {
         is_altered
     }
 
-    /// Changes the replication factor to any other value that the brokers and `min.insync.replicas` allow: at once,
-    /// or by moves if the history has them.
+    /// Changes the replication factor to any other value that the brokers and `min.insync.replicas`
+    /// allow: at once, or by moves if the history has them.
     pub fn alter_replication_factor(&mut self) -> bool {
         if self.moves.is_some() {
             let request = self.change_of_factor();

@@ -66,7 +66,8 @@ impl Consumer {
             return Vec::new();
         }
         let Some((leader, epoch)) = leaders.find(self.at) else { return Vec::new() };
-        // A response ends with the segment, which may be small. So read on soon until a response is empty.
+        // A response ends with the segment, which may be small. So read on soon until a response is
+        // empty.
         let pause_ms = rng.u64(1..200) / if self.is_behind { 10 } else { 1 };
         self.next = now + Duration::from_millis(pause_ms);
         let number = leaders.next_number();

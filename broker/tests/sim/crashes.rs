@@ -1,4 +1,5 @@
-//! All brokers crash at once: while one disk loses records that it had synced, or just after a deletion.
+//! All brokers crash at once: while one disk loses records that it had synced, or just after a
+//! deletion.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +25,8 @@ pub enum End {
     Close,
 }
 
-/// The next step of [`Fault::CrashAfterRetention`]. Each attempt to inject the fault takes one step.
+/// The next step of [`Fault::CrashAfterRetention`]. Each attempt to inject the fault takes one
+/// step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetentionStep {
     PauseProducers,
@@ -37,7 +39,8 @@ pub enum RetentionStep {
 pub enum Damage {
     /// One bit is wrong in a batch above the recovery point.
     FlippedBit,
-    /// One bit raises the leader epoch of a batch above the recovery point, but not of the last batch of its epoch.
+    /// One bit raises the leader epoch of a batch above the recovery point, but not of the last
+    /// batch of its epoch.
     RaisedEpoch,
     /// The last segment ends within a batch.
     TornTail,
@@ -61,7 +64,8 @@ impl Damage {
 }
 
 impl World {
-    /// Ends all brokers and damages one disk. The ISRs may have any size, but an earlier damage must have healed.
+    /// Ends all brokers and damages one disk. The ISRs may have any size, but an earlier damage
+    /// must have healed.
     pub fn crash_all(&mut self, index: usize) -> bool {
         if !self.has_healed() {
             return false;
@@ -83,8 +87,8 @@ impl World {
         };
         self.count_fault(Fault::DamagedDisk, index);
         let end = self.choose_end();
-        // No disk can shorten a file behind an intact page cache. The brokers survive even that, unless it leaves no trace
-        // and the other logs come too late for the comparison.
+        // No disk can shorten a file behind an intact page cache. The brokers survive even that,
+        // unless it leaves no trace and the other logs come too late for the comparison.
         let is_hidden = end == End::Kill && damage == Damage::LostBatches;
         let downtime_ms_max = if is_hidden { 5_000 } else { 25_000 };
         let replicas = self.machines[index].process.as_ref().and_then(|it| it.replicas.as_ref());
@@ -175,7 +179,8 @@ impl World {
         self.kill(index, downtime);
     }
 
-    /// Damages one of the last batches of a log. Recovery verifies the batches from the offset `checked_from` on.
+    /// Damages one of the last batches of a log. Recovery verifies the batches from the offset
+    /// `checked_from` on.
     fn damage_log(&mut self, index: usize, at: TopicPartition, damage: Damage, checked_from: i64) {
         let disk = self.machines[index].disk.clone();
         let mut segments = segments(&disk, at);

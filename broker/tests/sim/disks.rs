@@ -12,8 +12,8 @@ use crate::segments::folder;
 use crate::world::World;
 
 impl World {
-    /// Replaces the disk with an empty one. Only while all replicas are in sync: the cluster cannot survive the loss of the
-    /// last copy.
+    /// Replaces the disk with an empty one. Only while all replicas are in sync: the cluster cannot
+    /// survive the loss of the last copy.
     pub fn lose_disk(&mut self, index: usize) -> bool {
         let lacks_vote = |index| self.quorum.lock().unwrap().lacks_vote(index);
         if !self.is_fully_replicated() || (0..self.machines.len()).any(lacks_vote) {
@@ -27,8 +27,8 @@ impl World {
         true
     }
 
-    /// Replaces the disk with an older copy of itself, taken before the last registration of its broker: a later copy cannot
-    /// be distinguished from the current disk.
+    /// Replaces the disk with an older copy of itself, taken before the last registration of its
+    /// broker: a later copy cannot be distinguished from the current disk.
     pub fn restore_old_disk(&mut self, index: usize) -> bool {
         let is_old = |machine: &&Machine| {
             let copy = machine.copy.as_ref();

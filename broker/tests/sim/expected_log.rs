@@ -1,4 +1,5 @@
-//! The expected state of a partition: the records that were committed, acknowledged, deleted and lost.
+//! The expected state of a partition: the records that were committed, acknowledged, deleted and
+//! lost.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -45,8 +46,8 @@ pub struct ExpectedLog {
     pub has_regained: bool,
     /// Records below this offset were deleted on purpose.
     pub deleted: usize,
-    /// The highest offset below which a command or retention has ever deleted records. Unlimited once the topic was
-    /// tiered, because `tiering` then checks the deletions.
+    /// The highest offset below which a command or retention has ever deleted records. Unlimited
+    /// once the topic was tiered, because `tiering` then checks the deletions.
     pub released: i64,
     /// The topic acknowledges unsynced records, or has committed nothing since it became `synced`.
     pub may_lose: bool,
@@ -76,7 +77,8 @@ impl ExpectedLog {
                     self.committed.push(Record::gap(offset));
                     continue;
                 }
-                // After an unclean election the replica may have deleted records that no check had read.
+                // After an unclean election the replica may have deleted records that no check had
+                // read.
                 if self.losses.is_empty() {
                     return Err(format!(
                         "lacks the record at offset {offset}, which no other replica has committed"
@@ -94,8 +96,8 @@ impl ExpectedLog {
         Ok(())
     }
 
-    /// Notes whether the records that were committed since the last check are synced. `is_synced` is false if the topic was
-    /// `replicated` on this broker at any time since then.
+    /// Notes whether the records that were committed since the last check are synced. `is_synced`
+    /// is false if the topic was `replicated` on this broker at any time since then.
     pub fn note_durability(&mut self, is_leader: bool, is_synced: bool) {
         let committed = self.committed.len();
         if !is_synced {
@@ -105,7 +107,8 @@ impl ExpectedLog {
         }
     }
 
-    /// Handles an unclean election: removes the records that the new leader lacks. Fails if they were synced.
+    /// Handles an unclean election: removes the records that the new leader lacks. Fails if they
+    /// were synced.
     pub fn start_uncleanly(
         &mut self,
         epoch: LeaderEpoch,
@@ -116,7 +119,8 @@ impl ExpectedLog {
         }
         let is_older = |record: &&Option<Record>| record.is_none_or(|it| it.epoch < epoch);
         let epoch_start = records.iter().take_while(is_older).count();
-        // The new leader may hold records that an earlier election had lost. Then those that replaced them are lost instead.
+        // The new leader may hold records that an earlier election had lost. Then those that
+        // replaced them are lost instead.
         let returned: Vec<Loss> = self.losses.extract_if(.., |loss| loss.is_in(records)).collect();
         self.has_regained |= !returned.is_empty();
         self.losses.push(Loss { epochs: LeaderEpoch::UNCHECKED..epoch, start: epoch_start });
@@ -140,7 +144,8 @@ impl ExpectedLog {
         Ok(())
     }
 
-    /// The leader of `epoch` may have a tail that was never committed. The records that were committed in its place are lost.
+    /// The leader of `epoch` may have a tail that was never committed. The records that were
+    /// committed in its place are lost.
     fn lose_to_uncommitted_tail(&mut self, epoch: LeaderEpoch, records: &[Option<Record>]) {
         let differs = |(ours, known): (&Option<Record>, &Record)| {
             !known.is_unknown() && ours.is_some_and(|ours| ours.epoch != known.epoch)
@@ -179,8 +184,9 @@ impl ExpectedLog {
         self.losses.iter().any(|loss| offset >= loss.start && loss.epochs.contains(&record.epoch))
     }
 
-    /// The offset from which `records` may include lost ones. A replica that has deleted all of them shows no epoch, so it is
-    /// trusted only if it leads in `leads_in` and that epoch follows the loss.
+    /// The offset from which `records` may include lost ones. A replica that has deleted all of
+    /// them shows no epoch, so it is trusted only if it leads in `leads_in` and that epoch follows
+    /// the loss.
     pub fn lost_start(&self, records: &[Option<Record>], leads_in: Option<LeaderEpoch>) -> usize {
         let may_hide = |loss: &Loss| {
             leads_in < Some(loss.epochs.end) && records.iter().skip(loss.start).all(Option::is_none)

@@ -27,7 +27,8 @@ pub enum Fault {
     BadNetwork,
     /// Syncs take up to 15 s, long enough to count as hung.
     SlowDisk,
-    /// The disk blocks all writes and syncs for seconds, like a frozen file system. Only histories of its theme have it.
+    /// The disk blocks all writes and syncs for seconds, like a frozen file system. Only histories
+    /// of its theme have it.
     BlockedDisk,
     /// A sync fails, and what it should have written is lost.
     FailedSync,
@@ -37,7 +38,8 @@ pub enum Fault {
     BlankDisk,
     /// The disk is replaced with an older copy of itself.
     OldDisk,
-    /// All brokers crash, and one disk loses or damages synced records. Only histories of its theme have it.
+    /// All brokers crash, and one disk loses or damages synced records. Only histories of its theme
+    /// have it.
     DamagedDisk,
     /// A bit flips in a committed batch of a running broker, and the scrub finds the damage.
     DamagedBatch,
@@ -49,7 +51,8 @@ pub enum Fault {
     ClockJump,
     /// An operator moves the leadership of a partition.
     Move,
-    /// An operator deletes records: a follower that was down may have to start over at the new log start.
+    /// An operator deletes records: a follower that was down may have to start over at the new log
+    /// start.
     Deletion,
     /// An operator changes a setting of the topic.
     Alter,
@@ -61,9 +64,11 @@ pub enum Fault {
     Rebuild,
     /// The folder of a replica is removed.
     LostFolder,
-    /// The controller's disk is lost, and an operator recovers the cluster from another broker's copy of the metadata.
+    /// The controller's disk is lost, and an operator recovers the cluster from another broker's
+    /// copy of the metadata.
     LostController,
-    /// The controller is suspended, or its responses are lost, while a replica is about to join the ISR.
+    /// The controller is suspended, or its responses are lost, while a replica is about to join the
+    /// ISR.
     SlowController,
     /// The controller is disconnected from the other voters, which elect another one at once.
     ReplacedController,
@@ -136,8 +141,9 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Chooses a few kinds of faults and repeats each, so that faults of the same and of different kinds overlap.
-    /// `has_spare_copies`: every record is on two disks before it is acknowledged, so faults may destroy the data of one.
+    /// Chooses a few kinds of faults and repeats each, so that faults of the same and of different
+    /// kinds overlap. `has_spare_copies`: every record is on two disks before it is acknowledged,
+    /// so faults may destroy the data of one.
     pub fn new(
         theme: Theme,
         begin: Duration,
@@ -146,7 +152,8 @@ impl Plan {
         rng: &mut Rng,
     ) -> Self {
         let possible = Fault::ALL.into_iter().filter(|it| !it.needs_theme());
-        // With an older copy of its disk a voter would forget committed entries, and vote as if it had them.
+        // With an older copy of its disk a voter would forget committed entries, and vote as if it
+        // had them.
         let possible = possible.filter(|it| !has_quorum || *it != Fault::OldDisk);
         let possible = possible.filter(|it| has_spare_copies || !it.takes_disk());
         let possible: Vec<Fault> = possible.collect();

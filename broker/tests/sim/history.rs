@@ -1,7 +1,7 @@
 //! A log of the simulated events, recorded only on request.
 //!
-//! Recording doubles the time of a run. A failed run is therefore repeated with recording: the same seed gives the same
-//! events.
+//! Recording doubles the time of a run. A failed run is therefore repeated with recording: the same
+//! seed gives the same events.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

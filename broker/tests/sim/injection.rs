@@ -15,7 +15,8 @@ use crate::themes::Theme;
 use crate::world::{Event, World};
 
 impl World {
-    /// Injects a fault; returns false if it cannot happen now. Disk faults are only armed: a later disk call triggers them.
+    /// Injects a fault; returns false if it cannot happen now. Disk faults are only armed: a later
+    /// disk call triggers them.
     pub fn inject(&mut self, fault: Fault) -> bool {
         self.connect_voters();
         if self.hides_loss && !self.has_healed() {
@@ -88,8 +89,8 @@ impl World {
         self.theme.downtime_max(&mut self.planner).mul_f64(self.planner.f64())
     }
 
-    /// Chooses a running broker for the fault. It must host replicas. Faults that destroy a disk spare the controller, which
-    /// has the only complete copy of the metadata.
+    /// Chooses a running broker for the fault. It must host replicas. Faults that destroy a disk
+    /// spare the controller, which has the only complete copy of the metadata.
     fn pick_running(&mut self, fault: Fault) -> Option<usize> {
         let spares_controller = fault.takes_disk();
         let is_eligible = |machine: &&Machine| {
@@ -191,8 +192,8 @@ impl World {
         true
     }
 
-    /// Suspends the controller, or blocks its responses, while a leader waits for an ISR change. If none does, first kills a
-    /// broker so that its replicas leave the ISR.
+    /// Suspends the controller, or blocks its responses, while a leader waits for an ISR change. If
+    /// none does, first kills a broker so that its replicas leave the ISR.
     fn slow_controller(&mut self, index: usize) -> bool {
         let is_asked = |it: &Machine| it.process.as_ref().is_some_and(Process::changes_isr);
         if self.controller().is_none() || !self.machines.iter().any(is_asked) {
@@ -218,7 +219,8 @@ impl World {
     }
 
     fn move_clock(&mut self, index: usize) -> bool {
-        // At most 50 min: with a larger difference the broker would refuse the timestamps of producers.
+        // At most 50 min: with a larger difference the broker would refuse the timestamps of
+        // producers.
         let about_ms = self.rng.i64(-3_000_000..3_000_000);
         self.set_wrong_clock(index, about_ms);
         if let Some(queue) = &mut self.queue {
@@ -233,7 +235,8 @@ impl World {
         self.add(self.now + after, Event::Repair(repair));
     }
 
-    /// Whether all replicas are in sync, except those that a move adds, and no machine has lost data.
+    /// Whether all replicas are in sync, except those that a move adds, and no machine has lost
+    /// data.
     pub fn is_fully_replicated(&self) -> bool {
         let Some(controller) = self.controller() else { return false };
         let image = controller.core.image();

@@ -1,26 +1,29 @@
 //! The invariants that are checked after every step.
 //!
-//! - Log start <= high watermark <= log end; a leader's high watermark never falls within its epoch; each epoch has one
-//!   leader.
+//! - Log start <= high watermark <= log end; a leader's high watermark never falls within its
+//!   epoch; each epoch has one leader.
 //! - A log start rises only by a command, or by retention in true time (`clocks`).
 //! - Below the high watermark every replica holds the same records.
 //! - An acknowledged record is committed exactly once and keeps its offset.
-//! - Every replica that the controller could elect now holds every committed record; in a `synced` topic, on its disk. A
-//!   replica on a damaged disk cannot be elected while it is recovering.
-//! - In a `synced` topic such a replica also knows the last committed batch of each producer, so it accepts the next one.
+//! - Every replica that the controller could elect now holds every committed record; in a `synced`
+//!   topic, on its disk. A replica on a damaged disk cannot be elected while it is recovering.
+//! - In a `synced` topic such a replica also knows the last committed batch of each producer, so it
+//!   accepts the next one.
 //! - Only a damaged disk has damaged ranges. Their records count as present until the repair, after
 //!   which the whole log is compared again.
-//! - No election loses records that were committed while the topic was `synced`, even if it is `replicated` by then.
+//! - No election loses records that were committed while the topic was `synced`, even if it is
+//!   `replicated` by then.
 //! - Nothing is committed while fewer than `min.insync.replicas` are in sync.
 //! - Compaction keeps the last record of each key, and a deleted key stays deleted.
-//! - The record read at an offset never changes, and a consumer gets no error for an offset that exists. A follower returns
-//!   only committed records, and never reports an offset as out of range.
-//! - Each broker's metadata is a prefix of the controller's, and lacks nothing older than a second while the broker may serve
-//!   reads that must be current.
+//! - The record read at an offset never changes, and a consumer gets no error for an offset that
+//!   exists. A follower returns only committed records, and never reports an offset as out of
+//!   range.
+//! - Each broker's metadata is a prefix of the controller's, and lacks nothing older than a second
+//!   while the broker may serve reads that must be current.
 //! - A leader refuses writes with `acks=1` once another broker has led for a second.
 //!
-//! Exception: records of `replicated` topics above the start offset of an uncleanly elected leader's epoch: they are lost,
-//! and no replica may return them any more.
+//! Exception: records of `replicated` topics above the start offset of an uncleanly elected
+//! leader's epoch: they are lost, and no replica may return them any more.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -67,7 +70,8 @@ pub struct Invariants {
     led: BTreeMap<(TopicPartition, LeaderEpoch), (usize, Duration)>,
     /// By machine.
     found: BTreeMap<usize, FoundFolders>,
-    /// The image, and whether each machine was damaged, at the last check of the electable replicas.
+    /// The image, and whether each machine was damaged, at the last check of the electable
+    /// replicas.
     electable_in: (Arc<Image>, [bool; BROKERS_MAX]),
 }
 
@@ -115,7 +119,8 @@ impl Invariants {
         for acknowledged in acknowledged.into_iter().flatten() {
             let expected = self.expected.entry(acknowledged.at).or_default();
             if expected.may_lose && machines[index].has_failed() {
-                // The disk failed right after the commit, perhaps with the only copy: there is nothing to compare with.
+                // The disk failed right after the commit, perhaps with the only copy: there is
+                // nothing to compare with.
                 continue;
             }
             expected.acknowledge(&acknowledged.batch, acknowledged.base_offset)?;
@@ -149,7 +154,8 @@ impl Invariants {
         })
     }
 
-    /// Checks that the broker has all metadata older than a second, if it may serve reads that must be current.
+    /// Checks that the broker has all metadata older than a second, if it may serve reads that must
+    /// be current.
     fn check_lease(
         &self,
         process: &Process,
@@ -169,7 +175,8 @@ impl Invariants {
         })
     }
 
-    /// Checks that a leader refuses writes with `acks=1` if another broker has led a later epoch for a second.
+    /// Checks that a leader refuses writes with `acks=1` if another broker has led a later epoch
+    /// for a second.
     fn check_replaced(
         &mut self,
         index: usize,
@@ -182,7 +189,8 @@ impl Invariants {
         };
         self.led.entry((at, epoch)).or_insert((index, now));
         if self.image.partition(at).is_some_and(|entry| entry.unclean_epoch > epoch) {
-            // A leader watches only its electable followers. An unclean election gives up its further records.
+            // A leader watches only its electable followers. An unclean election gives up its
+            // further records.
             return Ok(());
         }
         let mut later = self.led.range((at, epoch)..).take_while(|((other, _), _)| *other == at);
@@ -221,7 +229,8 @@ impl Invariants {
         let entry = image.partition(at).filter(|entry| entry.leader == broker_of(index));
         let entry = entry.filter(|entry| partition.leads_in(entry.leader_epoch));
         if let Some(entry) = entry {
-            // An uncleanly elected leader may have failed before it led. Then the next leader reveals the loss.
+            // An uncleanly elected leader may have failed before it led. Then the next leader
+            // reveals the loss.
             expected.start_uncleanly(entry.unclean_epoch, &observed.records)?;
         }
         let committed = usize::try_from(high_watermark.get()).unwrap();
@@ -245,7 +254,8 @@ impl Invariants {
                 "holds {ours:?} below its high watermark {committed}, but {known:?} is committed there"
             )
         })?;
-        // A mirror copies the gaps of its source. A later leader may have replaced an uncommitted gap with records.
+        // A mirror copies the gaps of its source. A later leader may have replaced an uncommitted
+        // gap with records.
         let gaps_end = if expected.may_have_gaps { committed } else { usize::MAX };
         observed.check_gaps(&expected.committed, gaps_end)?;
         // A leader keeps the former minimum until it has applied the image.
@@ -287,8 +297,9 @@ impl Invariants {
         }
     }
 
-    /// Checks every replica that could be elected now: alive, unfenced, and in the ISR or eligible. Only the machine `acted`
-    /// can have changed since the last check, so the others are checked only if the demands on them have changed.
+    /// Checks every replica that could be elected now: alive, unfenced, and in the ISR or eligible.
+    /// Only the machine `acted` can have changed since the last check, so the others are checked
+    /// only if the demands on them have changed.
     fn check_electable(&mut self, machines: &[Machine], acted: usize) -> CheckResult {
         let mut has_failed = [None; BROKERS_MAX];
         let damaged = std::array::from_fn(|it| machines.get(it).is_some_and(|it| it.is_damaged));
@@ -382,7 +393,8 @@ impl Invariants {
         self.found.entry(machine.index).or_default().started(machine, logs);
     }
 
-    /// Checks the deletions of folders that the broker has found at its start, and returns their number.
+    /// Checks the deletions of folders that the broker has found at its start, and returns their
+    /// number.
     pub fn check_folders(&mut self, machine: &Machine) -> Result<u64, String> {
         self.found.entry(machine.index).or_default().check(machine)
     }
@@ -407,7 +419,8 @@ impl Invariants {
         expected.deleted = expected.deleted.max(usize::try_from(below.get()).unwrap());
     }
 
-    /// A leader may start over at this offset, without knowing the producers of the earlier records.
+    /// A leader may start over at this offset, without knowing the producers of the earlier
+    /// records.
     pub fn forget_producers(&mut self, at: TopicPartition, below: Offset) {
         self.expected
             .entry(at)
@@ -446,8 +459,8 @@ impl Invariants {
         self.expected.values().map(|expected| expected.leaders.len()).sum()
     }
 
-    /// Whether every replica is in sync and holds exactly the committed records. In a `synced` topic the leader must also have
-    /// reported that they are synced.
+    /// Whether every replica is in sync and holds exactly the committed records. In a `synced`
+    /// topic the leader must also have reported that they are synced.
     pub fn is_settled(&mut self, image: &Image, at: TopicPartition) -> bool {
         let committed = self.expected.get(&at).map_or(&[][..], |expected| &expected.committed);
         let Some(entry) = image.partition(at) else { return false };
@@ -470,8 +483,8 @@ fn end_of(batch: &bytes::Bytes, base_offset: Option<Offset>) -> usize {
     base_offset.map_or(0, |base| usize::try_from(base.get()).unwrap() + records_of(batch).count())
 }
 
-/// Checks that a replica that could be elected knows the last batch of each producer; as the leader it would otherwise refuse
-/// the next one.
+/// Checks that a replica that could be elected knows the last batch of each producer; as the leader
+/// it would otherwise refuse the next one.
 fn check_producers(machine: &Machine, at: TopicPartition, expected: &ExpectedLog) -> CheckResult {
     let Some(partition) = machine.partition(at) else { return Ok(()) };
     for (producer, committed) in &expected.sequences {

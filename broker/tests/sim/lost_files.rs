@@ -1,4 +1,5 @@
-//! One broker stops, and returns without one of its files. The other replicas must keep every record.
+//! One broker stops, and returns without one of its files. The other replicas must keep every
+//! record.
 
 use std::path::{Path, PathBuf};
 

@@ -30,7 +30,8 @@ pub const EPOCH_MS: i64 = 1_700_000_000_000;
 pub struct DiskSpeed {
     pub sync_us_min: u64,
     pub sync_us_max: u64,
-    /// Longest delay between the end of a sync and its publication, as if the flusher thread had been descheduled.
+    /// Longest delay between the end of a sync and its publication, as if the flusher thread had
+    /// been descheduled.
     pub publish_delay_ms_max: u64,
     /// Only scripts delay every publication.
     pub publish_delay_min: Duration,
@@ -62,7 +63,8 @@ pub struct Armed {
     pub before: SimStats,
 }
 
-/// Whether a machine takes part in the cluster. Only histories with moves have other machines than members.
+/// Whether a machine takes part in the cluster. Only histories with moves have other machines than
+/// members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
     /// It joins later.
@@ -78,7 +80,8 @@ pub struct Machine {
     pub index: usize,
     pub presence: Presence,
     pub rack: Option<String>,
-    /// Whether the broker reports its usage, runs the balancer as the controller, and throttles copies.
+    /// Whether the broker reports its usage, runs the balancer as the controller, and throttles
+    /// copies.
     pub has_balancer: bool,
     /// `None` in a history without tiered topics.
     pub tiering: Option<StoreAccess>,
@@ -99,22 +102,27 @@ pub struct Machine {
     /// Stands for the file with the state of the clock.
     pub stored_clock: Option<StoredClock>,
     pub armed: Option<Armed>,
-    /// The disk was replaced or lost a folder, and the operator has not yet confirmed that all replicas exist again.
+    /// The disk was replaced or lost a folder, and the operator has not yet confirmed that all
+    /// replicas exist again.
     pub may_lack_replicas: bool,
-    /// The disk has lost synced records, and not all of its replicas have been compared or repaired since.
+    /// The disk has lost synced records, and not all of its replicas have been compared or repaired
+    /// since.
     pub is_damaged: bool,
     /// A script keeps the broker from repairing its logs.
     pub delays_repairs: bool,
-    /// An older copy of the disk, with the number of the broker start that was current when it was taken.
+    /// An older copy of the disk, with the number of the broker start that was current when it was
+    /// taken.
     pub copy: Option<(u64, SimDisk)>,
     /// The mark of the last registration. An older copy of the disk lacks it.
     pub last_mark: Option<u64>,
     pub driver_defect: Option<DriverDefect>,
-    /// The broker that runs the controller, as this one knows; unused once a quorum keeps the metadata.
+    /// The broker that runs the controller, as this one knows; unused once a quorum keeps the
+    /// metadata.
     pub controller: BrokerId,
     pub quorum: QuorumHandle,
-    /// Whether the broker registers an address, by which it can get its id back after the loss of its disk. Only with a
-    /// quorum: other clusters may be recovered, and a broker from before a recovery has no successor.
+    /// Whether the broker registers an address, by which it can get its id back after the loss of
+    /// its disk. Only with a quorum: other clusters may be recovered, and a broker from before a
+    /// recovery has no successor.
     pub has_address: bool,
     /// Time of the scheduled event for the next sync.
     pub sync_event_at: Duration,
@@ -267,8 +275,8 @@ impl Machine {
         })
     }
 
-    /// Whether a fault waits for a disk that nothing writes to, because the broker's last replica of these partitions was
-    /// removed.
+    /// Whether a fault waits for a disk that nothing writes to, because the broker's last replica
+    /// of these partitions was removed.
     pub fn is_armed_in_vain(&self, written: &[TopicPartition]) -> bool {
         let replicas = self.process.as_ref().and_then(|process| process.replicas.as_ref());
         self.armed.is_some() && replicas.is_some_and(|it| !it.has_any(written))
@@ -283,7 +291,8 @@ impl Machine {
         }
     }
 
-    /// The time on the process's monotonic clock. A process that is paused, or has no event now, has not read it yet.
+    /// The time on the process's monotonic clock. A process that is paused, or has no event now,
+    /// has not read it yet.
     pub fn time_of_process(&self, now: Duration) -> Monotonic {
         Monotonic::new(now.saturating_sub(self.started))
     }
@@ -298,7 +307,8 @@ impl Machine {
     }
 }
 
-/// An empty data folder. Its directory id comes from the seed, because the broker would generate a random one.
+/// An empty data folder. Its directory id comes from the seed, because the broker would generate a
+/// random one.
 fn blank_disk(rng: &mut Rng) -> SimDisk {
     let disk = SimDisk::new(rng.u64(..));
     disk.create_folder(Path::new("/data")).unwrap();

@@ -1,4 +1,5 @@
-//! Proves that a cluster never loses, duplicates or reorders an acknowledged record, whatever fails.
+//! Proves that a cluster never loses, duplicates or reorders an acknowledged record, whatever
+//! fails.
 //!
 //! Three to five brokers with their real logs, replicas, controller and metadata copies run in one
 //! thread, on simulated disks, clocks and a simulated network. Most histories have the journal, and
@@ -7,8 +8,9 @@
 //! record must be present on all replicas, once and in order.
 //!
 //! The tests are in `random`, `rare` and `defects`. Some histories also move replicas (`moves`),
-//! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), copy another cluster
-//! (`mirrors`), or combine some of these. `mixed` histories have all of them, and a schema registry (`schemas`).
+//! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), copy
+//! another cluster (`mirrors`), or combine some of these. `mixed` histories have all of them, and a
+//! schema registry (`schemas`).
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -22,8 +22,8 @@ pub enum Node {
     Client(usize),
 }
 
-/// One process. A restarted broker has another address, so it never gets messages of connections that ended with the earlier
-/// process.
+/// One process. A restarted broker has another address, so it never gets messages of connections
+/// that ended with the earlier process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address {
     pub node: Node,

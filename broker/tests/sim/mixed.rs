@@ -1,4 +1,5 @@
-//! Mixed histories: all features in one cluster, and on one partition wherever the product allows it.
+//! Mixed histories: all features in one cluster, and on one partition wherever the product allows
+//! it.
 //!
 //! | topic | features |
 //! |---|---|
@@ -26,7 +27,8 @@ pub const OUTPUT: &str = "copies";
 pub const LOSSY: &str = "metrics";
 
 impl World {
-    /// Creates the topics of the transactions, the mirror and the registry, and returns their clients.
+    /// Creates the topics of the transactions, the mirror and the registry, and returns their
+    /// clients.
     pub fn begin_mixed(&mut self) -> Result<Vec<Role>, String> {
         use Occurrence::{CompactedMirror, CompactedOutput, TieredMirror, TieredOutput};
         let plan = TopicPlan::for_queue(self.theme.for_transactions(), false, &mut self.planner);

@@ -27,10 +27,11 @@ pub struct ObservedLog {
     pub records: Vec<Option<Record>>,
     /// The number of leading records that equal the committed ones.
     pub matching: usize,
-    /// The leader counts the records below this offset as replicated. A restart does not lower it, although the new process
-    /// has to sync them again.
+    /// The leader counts the records below this offset as replicated. A restart does not lower it,
+    /// although the new process has to sync them again.
     pub counted_end: usize,
-    /// Records above the log start are missing, and `check_gaps` has not yet verified that compaction may remove them.
+    /// Records above the log start are missing, and `check_gaps` has not yet verified that
+    /// compaction may remove them.
     pub has_gaps: bool,
     /// The ranges that await a repair.
     pub damage: Vec<BadRange>,
@@ -107,7 +108,8 @@ impl ObservedLog {
         Ok(())
     }
 
-    /// Forgets the records that a new leader has replaced. A replica can truncate, lead and append between two checks.
+    /// Forgets the records that a new leader has replaced. A replica can truncate, lead and append
+    /// between two checks.
     fn forget_replaced(&mut self, partition: &Partition) {
         let reader = partition.reader();
         let Some(epoch) = reader.latest_epoch().filter(|it| partition.leads_in(*it)) else {
@@ -121,8 +123,8 @@ impl ObservedLog {
         }
     }
 
-    /// Checks that a leader's high watermark never falls within its epoch, and advances only while enough replicas are in
-    /// sync.
+    /// Checks that a leader's high watermark never falls within its epoch, and advances only while
+    /// enough replicas are in sync.
     pub fn check_leader(&self, leader_state: &LeaderState) -> CheckResult {
         let Some(before) = self.leader_state.filter(|before| before.epoch == leader_state.epoch)
         else {
@@ -151,8 +153,9 @@ impl ObservedLog {
         self.matching += ours.take_while(is_same).count();
     }
 
-    /// Checks that compaction has removed only records with a later record of the same key, and tombstones whose older
-    /// records are all gone. Histories with transactions or a mirror check the records that are not plain themselves.
+    /// Checks that compaction has removed only records with a later record of the same key, and
+    /// tombstones whose older records are all gone. Histories with transactions or a mirror check
+    /// the records that are not plain themselves.
     ///
     /// The gaps from `end` on are left to a later call.
     pub fn check_gaps(&mut self, committed: &[Record], end: usize) -> CheckResult {

@@ -1,5 +1,5 @@
-//! How often processes act without a cause, and how long a history waits for its faults. A mixed history has so many processes
-//! and partitions that idle steps would take most of its time.
+//! How often processes act without a cause, and how long a history waits for its faults. A mixed
+//! history has so many processes and partitions that idle steps would take most of its time.
 
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ const POLL_INTERVAL_US_MAX: u64 = 100_000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// A poll leaves out a broker that has run within this time. It still runs in each [`POLL_INTERVAL_US_MAX`].
+    /// A poll leaves out a broker that has run within this time. It still runs in each
+    /// [`POLL_INTERVAL_US_MAX`].
     rest_us: u64,
     /// Longest time between two polls of a reader that has found no records.
     idle_reader_us_max: Option<u64>,
@@ -22,7 +23,8 @@ pub struct Pace {
     loaded_client_us_max: u64,
     /// The time between two reservations of producer ids by a broker.
     pub reservation_interval: Duration,
-    /// Whether a broker also does its due work when it answers the lookup of a leader, which changes nothing.
+    /// Whether a broker also does its due work when it answers the lookup of a leader, which
+    /// changes nothing.
     pub runs_after_lookups: bool,
     /// The simulated time after which no history stays throttled.
     pub throttled_max: Duration,

@@ -1,5 +1,5 @@
-//! An idempotent producer. It has several batches in flight, and sends each again with the same sequence numbers, to the next
-//! leader if need be, until it is acknowledged.
+//! An idempotent producer. It has several batches in flight, and sends each again with the same
+//! sequence numbers, to the next leader if need be, until it is acknowledged.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -24,7 +24,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Difference between successive ids of one producer; more than there are producers.
 const ID_STEP: i64 = 100;
 
-/// Number of keys in use at a time: few, so that each is written often. The set shifts, so that each key has a last record.
+/// Number of keys in use at a time: few, so that each is written often. The set shifts, so that
+/// each key has a last record.
 const KEYS: u8 = 6;
 
 /// Number of records after which one key of the set is replaced.
@@ -37,7 +38,8 @@ pub struct Workload {
     pub producers_max: i64,
     /// The longest time between two batches.
     pub pause_ms_max: u64,
-    /// Number of records after which a producer slows down: longer logs cost time and find nothing more.
+    /// Number of records after which a producer slows down: longer logs cost time and find nothing
+    /// more.
     pub slow_after_records: i32,
     /// Records have keys, and a third of them are tombstones.
     pub has_keys: bool,
@@ -92,7 +94,8 @@ impl Producer {
         }
     }
 
-    /// Continues with a new producer id, because the broker has lost acknowledged batches of the current one.
+    /// Continues with a new producer id, because the broker has lost acknowledged batches of the
+    /// current one.
     fn renew_id(&mut self) {
         self.id = ProducerId::new(self.id.get() + ID_STEP);
         self.sequence = 0;

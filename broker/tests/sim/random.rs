@@ -21,16 +21,19 @@ const ALL_CHANGES: u64 = 2 * ROUND;
 /// The number of histories in which every operation and every reason for a move is expected.
 const ALL_MOVES: u64 = 10 * ROUND;
 
-/// The number of histories with tiered topics in which every fault, every operation and the rarer events are expected.
+/// The number of histories with tiered topics in which every fault, every operation and the rarer
+/// events are expected.
 const ALL_TIERING: u64 = 1_000;
 
 /// The number of histories with a mirror in which every fault and the rarer events are expected.
 const ALL_MIRRORS: u64 = 200;
 
-/// The number of mixed histories in which every fault, every operation and the events of each feature are expected.
+/// The number of mixed histories in which every fault, every operation and the events of each
+/// feature are expected.
 const ALL_MIXED: u64 = 1_000;
 
-/// The number of histories with a queue in which every kind of fault is expected, and the rarer events.
+/// The number of histories with a queue in which every kind of fault is expected, and the rarer
+/// events.
 const ALL_FAULTS: u64 = 5 * ROUND;
 /// The number of histories of their theme in which every kind of damage is expected.
 const ALL_DAMAGES: u64 = 20;
@@ -183,8 +186,8 @@ fn few_histories_with_mirrors() {
     run(2..4, setup.with_queue().with_tiering()).assert_occurred(&[RemoteReadOfQueue]);
 }
 
-/// With seed 1267, the source's log start lies inside an empty batch of a transaction. With seed 2416, the high watermark of
-/// a new leader equals the log start, so the source seems to be empty.
+/// With seed 1267, the source's log start lies inside an empty batch of a transaction. With seed
+/// 2416, the high watermark of a new leader equals the log start, so the source seems to be empty.
 #[test]
 fn mirror_follows_a_log_start_inside_a_batch() {
     for seed in [1267, 2416] {

@@ -13,11 +13,12 @@ use crate::machine::EPOCH_MS;
 use crate::schemas::Version;
 use crate::transactions::Copied;
 
-/// Set in the number of a record that is not plain. The rest of such a number is the record's offset.
+/// Set in the number of a record that is not plain. The rest of such a number is the record's
+/// offset.
 const UNSEQUENCED: u64 = 1 << 63;
 
-/// The source's clock is a day behind, and each of its histories has an hour of its own. So the timestamp of a record tells
-/// its origin, also in a marker.
+/// The source's clock is a day behind, and each of its histories has an hour of its own. So the
+/// timestamp of a record tells its origin, also in a marker.
 const SOURCE_EPOCH_MS: i64 = EPOCH_MS - 24 * HOUR_MS;
 const HOUR_MS: i64 = 3_600_000;
 
@@ -43,7 +44,8 @@ pub enum Content {
     Marker(Marker),
 }
 
-/// Only histories with transactions, a queue, a mirror or a registry have other records than plain ones.
+/// Only histories with transactions, a queue, a mirror or a registry have other records than plain
+/// ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Plain,
@@ -180,7 +182,8 @@ pub fn records_of(batches: &Bytes) -> impl Iterator<Item = Record> {
     })
 }
 
-/// Computes the record's number from its position in the batch, because a tombstone has no value that could contain it.
+/// Computes the record's number from its position in the batch, because a tombstone has no value
+/// that could contain it.
 fn record_of(header: &BatchHeader, record: &RecordRef<'_>) -> Record {
     let (offset, epoch, kind) = (record.offset.get(), header.leader_epoch, kind_of(header, record));
     if kind != Kind::Plain {

@@ -1,4 +1,5 @@
-//! Loses the controller's disk, and recovers the cluster from another broker's copy of the metadata.
+//! Loses the controller's disk, and recovers the cluster from another broker's copy of the
+//! metadata.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -41,8 +42,8 @@ impl World {
         self.controller_lost_at = Some(self.now);
     }
 
-    /// Makes the broker with the most complete copy of the metadata the controller. The operator can compare the copies only
-    /// while all other brokers are running.
+    /// Makes the broker with the most complete copy of the metadata the controller. The operator
+    /// can compare the copies only while all other brokers are running.
     pub fn replace_controller(&mut self) {
         let is_due = self.controller_lost_at.is_some_and(|at| self.now >= at + IN_FLIGHT_MAX);
         let lost = self.controller;
@@ -68,8 +69,8 @@ impl World {
 }
 
 impl Machine {
-    /// Does what `thalweg cluster recover --unsafe-alone` does with the disk of a stopped broker. Returns the last entry that
-    /// its copy of the metadata contained.
+    /// Does what `thalweg cluster recover --unsafe-alone` does with the disk of a stopped broker.
+    /// Returns the last entry that its copy of the metadata contained.
     fn recover_metadata(&self) -> MetadataIndex {
         let fs: Arc<dyn FileSystem> = Arc::new(self.disk.clone());
         let folder = PathBuf::from("/data/metadata");

@@ -1,4 +1,5 @@
-//! The course of one history: form a cluster, inject the planned faults, end them all and check that the cluster recovers.
+//! The course of one history: form a cluster, inject the planned faults, end them all and check
+//! that the cluster recovers.
 
 use std::fmt::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -90,7 +90,8 @@ impl Setup {
         Self { has_mirror: true, ..self }
     }
 
-    /// In a search with tiered topics and no mirror, each third history has transactions, and each fifth has moves.
+    /// In a search with tiered topics and no mirror, each third history has transactions, and each
+    /// fifth has moves.
     pub fn of_seed(self, seed: u64) -> Self {
         let mixes = self.has_tiering && !self.has_mirror;
         Self {

@@ -95,7 +95,8 @@ pub enum Theme {
     Absence,
     /// Records are deleted constantly, while disks fail and lose unsynced writes.
     Deletions,
-    /// The replication factor and the durability of the topic change, while brokers stop and lose power.
+    /// The replication factor and the durability of the topic change, while brokers stop and lose
+    /// power.
     Alterations,
     /// The controller's disk is lost, and another broker takes over.
     Recoveries,
@@ -107,7 +108,8 @@ pub enum Theme {
     Controllers,
     /// Disks fill up, lose folders, and are replaced with blank disks or older copies.
     LostDisks,
-    /// Committed batches are damaged or their files lost, and repaired, while brokers stop and leaders change.
+    /// Committed batches are damaged or their files lost, and repaired, while brokers stop and
+    /// leaders change.
     Repairs,
 }
 
@@ -241,8 +243,8 @@ impl Theme {
         (count, Duration::from_millis(pause_ms))
     }
 
-    /// The broker settings. Some themes shorten the allowed replica lag, so that replicas leave the ISR within a short
-    /// history.
+    /// The broker settings. Some themes shorten the allowed replica lag, so that replicas leave the
+    /// ISR within a short history.
     pub fn config(self, has_journal: bool, rng: &mut Rng) -> Arc<BrokerConfig> {
         let lag_ms_max = match self {
             Self::Load => 400,

@@ -33,8 +33,8 @@ pub struct TopicPlan {
 }
 
 impl TopicPlan {
-    /// With `may_lose` the topic acknowledges unsynced records: if all in-sync replicas lose power together, it may lose
-    /// them.
+    /// With `may_lose` the topic acknowledges unsynced records: if all in-sync replicas lose power
+    /// together, it may lose them.
     pub fn new(theme: Theme, may_lose: bool, rng: &mut Rng) -> Self {
         let (replicas, insync_replicas_min) = match theme {
             Theme::Load | Theme::Absence => rng.choice([(3, 2), (3, 1)]),
@@ -45,7 +45,8 @@ impl TopicPlan {
         }
         .unwrap();
         let (is_synced, may_lose) = (!may_lose, may_lose || theme.may_lose());
-        // Do not compact topics that can lose committed records in an unclean election: compaction relies on them.
+        // Do not compact topics that can lose committed records in an unclean election: compaction
+        // relies on them.
         let is_compacted = !may_lose && (theme == Theme::Absence || rng.u8(..4) == 0);
         let (producers_max, pause_ms_max, slow_after_records) = match theme {
             Theme::Load => (12, 25, 5_000),
@@ -90,7 +91,8 @@ impl TopicPlan {
         Self { partitions: rng.i32(1..=2), segment_bytes: rng.u32(1_024..2_000), workload, ..plan }
     }
 
-    /// The same topic for tiered storage: not compacted, with small segments, and with few records even under load.
+    /// The same topic for tiered storage: not compacted, with small segments, and with few records
+    /// even under load.
     pub fn for_tiering(self) -> Self {
         let Workload { producers_max, slow_after_records, .. } = self.workload;
         let workload = Workload {
@@ -132,7 +134,8 @@ impl TopicPlan {
         }
     }
 
-    /// Whether every record is on two disks before it is acknowledged, so that one of them may be lost.
+    /// Whether every record is on two disks before it is acknowledged, so that one of them may be
+    /// lost.
     pub fn has_spare_copies(&self) -> bool {
         self.insync_replicas_min > 1 && !self.workload.may_lose
     }

@@ -253,7 +253,8 @@ pub struct Totals {
     pub steps: u64,
     pub records: u64,
     pub epochs: u64,
-    /// For each fault: how often it happened, and how often at a broker with unacknowledged batches in flight.
+    /// For each fault: how often it happened, and how often at a broker with unacknowledged batches
+    /// in flight.
     faults: BTreeMap<Fault, (u64, u64)>,
     alterations: BTreeMap<Alteration, u64>,
     damages: BTreeMap<Damage, u64>,
@@ -360,7 +361,8 @@ impl Totals {
         }
     }
 
-    /// Fails unless a round of histories has used the store. A long run must also have the rarer events.
+    /// Fails unless a round of histories has used the store. A long run must also have the rarer
+    /// events.
     pub fn assert_tiering(&self, setup: Setup, is_long: bool) {
         use Occurrence::{
             FailedRemoteRead, RemoteReadOfQueue, RequestedLogStart, RetainedLogStart,
@@ -386,7 +388,8 @@ impl Totals {
         }
     }
 
-    /// Fails unless a round of histories has copied and promoted mirrors. A long run must also have the rarer events.
+    /// Fails unless a round of histories has copied and promoted mirrors. A long run must also have
+    /// the rarer events.
     pub fn assert_mirrors(&self, setup: Setup, is_long: bool) {
         use Occurrence::{
             AbortedJob, AcceptedJob, Compaction, ComparedKeys, DeletedJob, FullMirror, RemoteRead,
@@ -415,8 +418,8 @@ impl Totals {
         });
     }
 
-    /// Fails unless the features have met in a round of mixed histories. A long run must also have each fault, each operation,
-    /// and the events of each feature.
+    /// Fails unless the features have met in a round of mixed histories. A long run must also have
+    /// each fault, each operation, and the events of each feature.
     pub fn assert_mixed(&self, is_long: bool) {
         use Occurrence::{
             AcceptedJob, CompactedMirror, ComparedKeys, FailedRemoteRead, FailedStoreRequest,

@@ -79,8 +79,8 @@ impl World {
         self.add(next, Event::Vote);
     }
 
-    /// Notes that the broker is the controller, if the latest leader has applied its election. Fails if the quorum has found a
-    /// violated guarantee.
+    /// Notes that the broker is the controller, if the latest leader has applied its election.
+    /// Fails if the quorum has found a violated guarantee.
     pub fn follow_controller(&mut self, index: usize) -> CheckResult {
         let Some(process) = self.machines[index].process.as_ref().filter(|_| self.has_quorum)
         else {
@@ -94,7 +94,8 @@ impl World {
         quorum.commits.wrong().cloned().map_or(Ok(()), Err)
     }
 
-    /// Disconnects the controller from the other voters, in one or both directions, and has them elect another one.
+    /// Disconnects the controller from the other voters, in one or both directions, and has them
+    /// elect another one.
     pub fn replace_by_vote(&mut self) -> bool {
         let index = self.controller;
         let (controller, mut quorum) = (Node::Broker(index), self.quorum.lock().unwrap());

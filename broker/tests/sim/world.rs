@@ -1,4 +1,5 @@
-//! The simulated world of one seed: machines, clients, the network, and the queue of events that drives them.
+//! The simulated world of one seed: machines, clients, the network, and the queue of events that
+//! drives them.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -99,11 +100,13 @@ pub struct World {
     pub pace: Pace,
     /// `None` until the topic exists.
     pub topic: Option<TopicPlan>,
-    /// The topic acknowledges records before they are synced. If all in-sync replicas lose power together, it may lose them.
+    /// The topic acknowledges records before they are synced. If all in-sync replicas lose power
+    /// together, it may lose them.
     pub may_lose: bool,
     /// A fault has happened that may make replicas lag.
     pub is_disturbed: bool,
-    /// The last damage of a disk left no trace, although the page cache survived. No fault follows until it has healed.
+    /// The last damage of a disk left no trace, although the page cache survived. No fault follows
+    /// until it has healed.
     pub hides_loss: bool,
     pub retention_step: RetentionStep,
     pub plan: Plan,
@@ -263,7 +266,8 @@ impl World {
                     return Ok(());
                 }
                 if let Some(until) = self.paused_until(to) {
-                    // Postpone all events of a paused process to the same time: the queue keeps their order.
+                    // Postpone all events of a paused process to the same time: the queue keeps
+                    // their order.
                     self.add(until, event);
                     return Ok(());
                 }
@@ -464,7 +468,8 @@ impl World {
         }
     }
 
-    /// Checks the state after an event on `node`, and handles a disk fault or power loss that the event triggered.
+    /// Checks the state after an event on `node`, and handles a disk fault or power loss that the
+    /// event triggered.
     pub fn check_node(&mut self, node: Node) -> CheckResult {
         let Node::Broker(index) = node else { return Ok(()) };
         if self.machines[index].has_met_fault()
@@ -569,7 +574,8 @@ impl World {
         }
     }
 
-    /// No process listens on `node`: a running machine refuses the connection at once, one without power only times out.
+    /// No process listens on `node`: a running machine refuses the connection at once, one without
+    /// power only times out.
     fn refuse(&mut self, node: Node, to: Address) {
         let Node::Broker(index) = node else { return };
         let machine = &self.machines[index];

@@ -7,8 +7,9 @@
 //!     blocks   lists      deadlines      one attempt
 //! ```
 //!
-//! Owns every request to a store. Knows no metadata: the caller passes the objects of a head as a [`Chain`]. Never decides
-//! what is uploaded or deleted. The format of objects belongs to `thalweg_storage::object`.
+//! Owns every request to a store. Knows no metadata: the caller passes the objects of a head as a
+//! [`Chain`]. Never decides what is uploaded or deleted. The format of objects belongs to
+//! `thalweg_storage::object`.
 
 mod backend;
 mod cache;

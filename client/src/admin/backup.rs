@@ -1,4 +1,5 @@
-//! The requests of a backup: the cluster's id, batches as they are stored, and users with their keys.
+//! The requests of a backup: the cluster's id, batches as they are stored, and users with their
+//! keys.
 
 use bytes::Bytes;
 use thalweg_protocol::access::Secret;
@@ -51,9 +52,9 @@ impl Admin {
         self.router.ask_cluster(operation, self.any(), &request, |it, _| Ok(it.cluster)).await
     }
 
-    /// Reads all batches below the high watermark from a partition's leader, unchanged. They include
-    /// markers, batches of open and aborted transactions, and batches that compaction has emptied.
-    /// Only the first batch may exceed `bytes_max`.
+    /// Reads all batches below the high watermark from a partition's leader, unchanged. They
+    /// include markers, batches of open and aborted transactions, and batches that compaction has
+    /// emptied. Only the first batch may exceed `bytes_max`.
     pub async fn read_batches(
         &self,
         topic: &str,

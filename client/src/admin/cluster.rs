@@ -79,8 +79,8 @@ impl Admin {
         Ok(topics)
     }
 
-    /// The brokers as they describe themselves, with log directories and connections. Brokers that do
-    /// not respond are missing.
+    /// The brokers as they describe themselves, with log directories and connections. Brokers that
+    /// do not respond are missing.
     pub async fn describe_brokers(&self) -> Result<Vec<DescribedBroker>, AdminError> {
         let answers = self.ask_all(&DescribeClusterRequest {}).await?;
         let own = |(id, answer): Answer<DescribeClusterRequest>| {
@@ -186,7 +186,8 @@ impl Admin {
     }
 
     /// Replicas of these topics whose disk, folder or log is missing or unusable, as reported by
-    /// their own brokers; of all topics if `names` is `None`. Brokers that do not respond are missing.
+    /// their own brokers; of all topics if `names` is `None`. Brokers that do not respond are
+    /// missing.
     pub async fn offline_replicas(
         &self,
         names: Option<Vec<String>>,

@@ -43,15 +43,16 @@ impl CopiedOffset {
         Self { metadata: text.into(), ..self }
     }
 
-    /// For a queue, adds the entries that [`Admin::export_queue`] has returned with the start offset, so that the queue does
-    /// not repeat the finished records above that offset. They count up to `end`, below which both clusters have the same
-    /// records. A cluster below metadata version 6 ignores them.
+    /// For a queue, adds the entries that [`Admin::export_queue`] has returned with the start
+    /// offset, so that the queue does not repeat the finished records above that offset. They count
+    /// up to `end`, below which both clusters have the same records. A cluster below metadata
+    /// version 6 ignores them.
     pub fn entries(self, entries: Bytes, end: Offset) -> Self {
         Self { entries, entries_end: end, ..self }
     }
 
-    /// Names the commit that it replaces, as [`Admin::group_offsets`] has returned it. Read that before
-    /// the offset at the source, so that an older copy never replaces a newer one.
+    /// Names the commit that it replaces, as [`Admin::group_offsets`] has returned it. Read that
+    /// before the offset at the source, so that an older copy never replaces a newer one.
     pub const fn replacing(mut self, offset: Offset, time: TimestampMs) -> Self {
         self.replaces = (offset, time);
         self
@@ -61,9 +62,9 @@ impl CopiedOffset {
 /// The offsets of groups that run in another cluster.
 impl Admin {
     /// Commits offsets for a group without members. A partition fails with
-    /// [`ErrorCode::OffsetConflict`](crate::ErrorCode::OffsetConflict) if it has another commit than its
-    /// offset names, or a commit that was not copied. [`Self::group_offsets`] shows copied commits with
-    /// [`LeaderEpoch::COPIED`](crate::LeaderEpoch::COPIED).
+    /// [`ErrorCode::OffsetConflict`](crate::ErrorCode::OffsetConflict) if it has another commit
+    /// than its offset names, or a commit that was not copied. [`Self::group_offsets`] shows copied
+    /// commits with [`LeaderEpoch::COPIED`](crate::LeaderEpoch::COPIED).
     pub async fn copy_group_offsets(
         &self,
         group: &str,
@@ -72,8 +73,8 @@ impl Admin {
         self.copy_offsets(group, false, offsets.into_iter().collect()).await
     }
 
-    /// Like [`Self::copy_group_offsets`], for the start offsets of a queue, which is created if it is
-    /// missing. A partition also fails once a worker has received from it.
+    /// Like [`Self::copy_group_offsets`], for the start offsets of a queue, which is created if it
+    /// is missing. A partition also fails once a worker has received from it.
     pub async fn copy_queue_offsets(
         &self,
         group: &str,

@@ -11,12 +11,14 @@ use super::job_states::QueueLimit;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct GroupDetails {
-    /// The group. A queue has the kind of a consumer group, whose members own nothing; its committed
-    /// offsets are its start offsets, and its lag is the number of its unfinished records.
+    /// The group. A queue has the kind of a consumer group, whose members own nothing; its
+    /// committed offsets are its start offsets, and its lag is the number of its unfinished
+    /// records.
     pub group: DescribedGroup,
     /// For a queue, the figures of the partitions whose lag is known.
     pub queue: Option<Vec<QueuePartition>>,
-    /// For a queue, the number of its topics that are left out, because the user may not describe them.
+    /// For a queue, the number of its topics that are left out, because the user may not describe
+    /// them.
     pub hidden_topics: u32,
 }
 
@@ -41,18 +43,21 @@ pub struct QueuePartition {
     pub waiting: u64,
     /// Records whose dead letters are not written yet.
     pub dead: u64,
-    /// The cause for which due records are not delivered. A paused queue has it even without records.
+    /// The cause for which due records are not delivered. A paused queue has it even without
+    /// records.
     pub limit: Option<QueueLimit>,
     /// Those of the waiting records that the limit holds up.
     pub limited: u64,
     /// Those of the ready records that lie beyond the leader's look ahead. They may turn out to be
     /// delayed, or to wait behind their keys.
     pub unexamined: u64,
-    /// The jobs that were finished as dead and not redriven, since the last reset. They are no part of the lag.
+    /// The jobs that were finished as dead and not redriven, since the last reset. They are no part
+    /// of the lag.
     pub dead_jobs: u64,
     /// The unfinished jobs that retention has deleted, since the last reset.
     pub lost_jobs: u64,
-    /// The time for which the oldest due job has waited for a worker; `None` if no such job is known.
+    /// The time for which the oldest due job has waited for a worker; `None` if no such job is
+    /// known.
     pub due_age: Option<Duration>,
 }
 

@@ -1,6 +1,7 @@
 //! The states of jobs, the results of their changes, and the limits that hold them up.
 //!
-//! The wire messages may grow, so each conversion returns `None` for a value that this release lacks.
+//! The wire messages may grow, so each conversion returns `None` for a value that this release
+//! lacks.
 
 use thalweg_protocol::native as wire;
 
@@ -101,7 +102,8 @@ pub enum QueueLimit {
     Paused,
     /// `share.partition.max.record.locks` records are locked.
     Locks,
-    /// The partition has the most delayed, locked and retried records, or keys with unfinished records.
+    /// The partition has the most delayed, locked and retried records, or keys with unfinished
+    /// records.
     Entries,
     /// The queues at the partition's leader have used up their memory for such records.
     Memory,

@@ -46,7 +46,8 @@ impl JobQuery {
         self
     }
 
-    /// Leaves out the jobs that are known to have other keys. A queue knows keys only with key order.
+    /// Leaves out the jobs that are known to have other keys. A queue knows keys only with key
+    /// order.
     pub fn key(mut self, key: impl Into<Bytes>) -> Self {
         self.key = Some(key.into());
         self
@@ -112,7 +113,8 @@ impl JobChange {
         Self::new(offset, JobAction::Discard)
     }
 
-    /// Makes the job of a dead letter ready again, as the next job of its key, with further attempts.
+    /// Makes the job of a dead letter ready again, as the next job of its key, with further
+    /// attempts.
     pub const fn redrive(offset: Offset, letter: LetterRef) -> Self {
         let mut change = Self::new(offset, JobAction::Redrive);
         change.0.letter = Some(letter.0);
@@ -127,13 +129,15 @@ impl JobChange {
     }
 }
 
-/// Names the dead letter of a redrive. The queue remembers the letter, so that a repeated redrive does not run its job again.
+/// Names the dead letter of a redrive. The queue remembers the letter, so that a repeated redrive
+/// does not run its job again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use = "`JobChange::redrive` takes the letter"]
 pub struct LetterRef(RedrivenLetter);
 
 impl LetterRef {
-    /// The letter with this position in the dead-letter topic, this timestamp, and this `__dlq.errors.delivery.count`.
+    /// The letter with this position in the dead-letter topic, this timestamp, and this
+    /// `__dlq.errors.delivery.count`.
     pub const fn new(
         topic: TopicId,
         partition: PartitionIndex,
@@ -152,14 +156,16 @@ impl LetterRef {
         })
     }
 
-    /// Gives the key and the value that the letter has copied. The redrive then fails if the record has others.
+    /// Gives the key and the value that the letter has copied. The redrive then fails if the record
+    /// has others.
     pub fn copy(mut self, key: Option<&[u8]>, value: Option<&[u8]>) -> Self {
         self.0.checksum = Some(job_checksum(key, value));
         self
     }
 
-    /// Promises that no other letter from `offset` up to this letter needs a redrive in the job's partition. The queue
-    /// remembers only a limited number of ranges of letters, and joins the ranges that touch.
+    /// Promises that no other letter from `offset` up to this letter needs a redrive in the job's
+    /// partition. The queue remembers only a limited number of ranges of letters, and joins the
+    /// ranges that touch.
     pub fn covers_from(mut self, offset: Offset) -> Self {
         self.0.covers_from = offset.min(self.0.offset);
         self
@@ -199,8 +205,8 @@ impl Admin {
         })
     }
 
-    /// Changes up to 1,000 jobs of a queue in one partition, in their order. After an error some changes may be stored;
-    /// repeating them does no harm.
+    /// Changes up to 1,000 jobs of a queue in one partition, in their order. After an error some
+    /// changes may be stored; repeating them does no harm.
     pub async fn change_jobs(
         &self,
         group: &str,

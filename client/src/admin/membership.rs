@@ -73,8 +73,8 @@ impl Admin {
         self.router.ask_cluster(operation, Target::Controller, &request, |it, _| Ok(it)).await
     }
 
-    /// Removes a stopped broker that never comes back, and has other brokers take over its replicas.
-    /// A [drained](Self::drain_broker) broker may still run; it then exits.
+    /// Removes a stopped broker that never comes back, and has other brokers take over its
+    /// replicas. A [drained](Self::drain_broker) broker may still run; it then exits.
     ///
     /// If no other broker has a complete copy of a partition, nothing is changed, and the response
     /// names these partitions. With `accept_loss`, they continue with an incomplete copy or empty.

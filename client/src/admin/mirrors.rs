@@ -1,4 +1,5 @@
-//! Mirrors, the read-only copies of another cluster's topics: appends at the same offsets, and the promotion.
+//! Mirrors, the read-only copies of another cluster's topics: appends at the same offsets, and the
+//! promotion.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,7 +45,8 @@ pub struct MirrorAppend {
 }
 
 impl MirrorAppend {
-    /// An append that adds nothing. It confirms that the topic is still a mirror, and returns its ends.
+    /// An append that adds nothing. It confirms that the topic is still a mirror, and returns its
+    /// ends.
     pub const fn new(topic: TopicName, topic_id: TopicId, partition: PartitionIndex) -> Self {
         Self {
             topic,
@@ -121,8 +123,8 @@ struct LeaderRequest {
 
 /// Mirrors. [`NewTopic::mirror_of`](super::NewTopic::mirror_of) creates one.
 impl Admin {
-    /// Appends batches of the source to mirrors, and waits until they are committed. Returns a result
-    /// for each append, in their order. Needs the right to alter the cluster.
+    /// Appends batches of the source to mirrors, and waits until they are committed. Returns a
+    /// result for each append, in their order. Needs the right to alter the cluster.
     ///
     /// Unlike other operations, this makes only one attempt: after any failure, the caller has to
     /// compare the mirror with its source again.
@@ -227,8 +229,8 @@ impl Admin {
         self.delete_below(topic, Some(topic_id), partition, before).await
     }
 
-    /// Turns mirrors into topics that accept writes, and aborts their open transactions. Does not ask
-    /// whether they have all records of their sources. Needs the right to alter the cluster.
+    /// Turns mirrors into topics that accept writes, and aborts their open transactions. Does not
+    /// ask whether they have all records of their sources. Needs the right to alter the cluster.
     ///
     /// Returns a result for each topic, in their order, once all its leaders accept writes. A topic
     /// that is promoted already succeeds.
@@ -277,7 +279,8 @@ impl Admin {
         Ok(answers.pop().map(|answer| answer.topics).unwrap_or_default())
     }
 
-    /// Waits until no leader takes its partition for a mirror. Returns the topics with a late leader.
+    /// Waits until no leader takes its partition for a mirror. Returns the topics with a late
+    /// leader.
     async fn await_leaders(&self, topics: &[TopicMetadata]) -> BTreeMap<String, AdminError> {
         let mut probes = Vec::new();
         for topic in topics {

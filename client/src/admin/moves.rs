@@ -100,7 +100,8 @@ impl Admin {
         self.request_moves(moves, false).await
     }
 
-    /// Returns the results that [`move_replicas`](Self::move_replicas) would have, and changes nothing.
+    /// Returns the results that [`move_replicas`](Self::move_replicas) would have, and changes
+    /// nothing.
     pub async fn validate_moves(
         &self,
         moves: Vec<PartitionMove>,
@@ -127,8 +128,8 @@ impl Admin {
     }
 
     /// Has the cluster move all replicas and the vote of a broker to other brokers. Returns before
-    /// they have moved; [`describe_moves`](Self::describe_moves) shows the progress. A drained broker
-    /// can be [removed](Self::remove_broker) while it runs.
+    /// they have moved; [`describe_moves`](Self::describe_moves) shows the progress. A drained
+    /// broker can be [removed](Self::remove_broker) while it runs.
     pub async fn drain_broker(&self, broker: BrokerId) -> Result<(), AdminError> {
         self.drain(DrainBrokerRequest { broker, cancel: false, validate_only: false }).await
     }

@@ -18,12 +18,13 @@ const LISTED_SINCE: u16 = 6;
 pub struct ClusterProblems {
     /// The problems, and then the warnings.
     pub problems: Vec<ClusterProblem>,
-    /// The number of mirrors, including those that the user may not see. The brokers do not check their copiers. `None`
-    /// from brokers up to 0.3.0.
+    /// The number of mirrors, including those that the user may not see. The brokers do not check
+    /// their copiers. `None` from brokers up to 0.3.0.
     pub mirrors: Option<u32>,
 }
 
-/// Something that an operator should solve or know of. Brokers up to 0.3.0 report no broker, remedy or topics.
+/// Something that an operator should solve or know of. Brokers up to 0.3.0 report no broker, remedy
+/// or topics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClusterProblem {

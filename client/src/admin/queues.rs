@@ -78,8 +78,8 @@ pub struct QueueEntries {
     pub partition: PartitionIndex,
     /// All records below this offset are finished.
     pub start: Offset,
-    /// Tells which later records are finished, in a format that only brokers read; empty if none is. `None` if the user may
-    /// not read the topic, or if the entries of the queue exceed 32 MiB.
+    /// Tells which later records are finished, in a format that only brokers read; empty if none
+    /// is. `None` if the user may not read the topic, or if the entries of the queue exceed 32 MiB.
     pub entries: Option<Bytes>,
 }
 
@@ -109,8 +109,8 @@ impl Admin {
             .await
     }
 
-    /// Sets start offsets of a queue without members. All records from there on are delivered again,
-    /// and all records below them count as finished.
+    /// Sets start offsets of a queue without members. All records from there on are delivered
+    /// again, and all records below them count as finished.
     pub async fn reset_queue(
         &self,
         group: &str,

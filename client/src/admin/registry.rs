@@ -29,11 +29,12 @@ impl RegistryResponse {
 }
 
 impl Admin {
-    /// Calls the cluster's schema registry, which has Confluent's REST API, with the rights of this client. `path` is
-    /// percent-encoded, and may have a query. `body` is JSON, or empty.
+    /// Calls the cluster's schema registry, which has Confluent's REST API, with the rights of this
+    /// client. `path` is percent-encoded, and may have a query. `body` is JSON, or empty.
     ///
-    /// A refusal by the registry is a response, too. The call is repeated if its response is lost, so a deletion may find
-    /// that it has happened already. It never deletes a second version, even if the path says `latest`.
+    /// A refusal by the registry is a response, too. The call is repeated if its response is lost,
+    /// so a deletion may find that it has happened already. It never deletes a second version, even
+    /// if the path says `latest`.
     ///
     /// ```no_run
     /// # async fn example(admin: thalweg_client::Admin) -> Result<(), thalweg_client::AdminError> {
@@ -76,8 +77,8 @@ impl Admin {
     }
 }
 
-/// The deletion of a subject's latest version. It must name the number instead, because each repetition would delete another
-/// version.
+/// The deletion of a subject's latest version. It must name the number instead, because each
+/// repetition would delete another version.
 struct LatestDeletion<'a> {
     /// The path of the subject's versions.
     versions: &'a str,

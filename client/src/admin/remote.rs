@@ -1,4 +1,5 @@
-//! Tiered storage: the parts of partitions that are in the store, its state, its verification and its attachment.
+//! Tiered storage: the parts of partitions that are in the store, its state, its verification and
+//! its attachment.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -41,13 +42,15 @@ pub struct PartitionTiers {
     pub remote_end: Option<Offset>,
     /// The newest catalog lists the records below this offset; `None` without tiering.
     pub saved_end: Option<Offset>,
-    /// The size of the records in the store; `None` without tiering, and until the leader has read their list.
+    /// The size of the records in the store; `None` without tiering, and until the leader has read
+    /// their list.
     pub remote_bytes: Option<u64>,
     /// The size of the records that wait for their upload.
     pub backlog_bytes: u64,
     /// How long the oldest of those records has waited at this leader.
     pub backlog_age: Duration,
-    /// The producer and the first offset of the oldest open transaction. Uploads stop at that offset.
+    /// The producer and the first offset of the oldest open transaction. Uploads stop at that
+    /// offset.
     pub open_transaction: Option<(ProducerId, Offset)>,
     /// Why the last attempt to upload has failed.
     pub problem: Option<String>,
@@ -111,7 +114,8 @@ pub struct RemoteStatus {
     pub sweep: Option<RemoteSweep>,
     /// The number of topics that get no leaders until the store is attached.
     pub awaiting_topics: u32,
-    /// Nothing is deleted in the store until this time, because of the last take-over. It may have passed.
+    /// Nothing is deleted in the store until this time, because of the last take-over. It may have
+    /// passed.
     pub hold_end: Option<TimestampMs>,
     /// The tiered partitions that have a leader, by topic and partition.
     pub partitions: Vec<PartitionTiers>,
@@ -143,8 +147,8 @@ pub struct RemoteVerification {
     pub damaged: Vec<RemoteDamage>,
 }
 
-/// The options of [`Admin::attach_remote`]. By default the cluster only reads the store, so that a drill cannot harm the
-/// cluster that writes to it.
+/// The options of [`Admin::attach_remote`]. By default the cluster only reads the store, so that a
+/// drill cannot harm the cluster that writes to it.
 #[derive(Clone, Copy, Debug, Default)]
 #[must_use = "`Admin::attach_remote` attaches the store"]
 pub struct AttachRemote {
@@ -159,26 +163,30 @@ impl AttachRemote {
         Self::default()
     }
 
-    /// Whether the cluster writes to the store from now on. A former owner of the store then stops its uploads.
+    /// Whether the cluster writes to the store from now on. A former owner of the store then stops
+    /// its uploads.
     pub const fn take_over(mut self, take_over: bool) -> Self {
         self.take_over = take_over;
         self
     }
 
-    /// Whether the cluster keeps its own lists of objects although the newest catalog is from another cluster.
+    /// Whether the cluster keeps its own lists of objects although the newest catalog is from
+    /// another cluster.
     pub const fn ignore_catalog(mut self, ignore_catalog: bool) -> Self {
         self.ignore_catalog = ignore_catalog;
         self
     }
 
-    /// Whether the catalog may replace records that this cluster has acknowledged. By default the cluster refuses that.
+    /// Whether the catalog may replace records that this cluster has acknowledged. By default the
+    /// cluster refuses that.
     pub const fn discard_local(mut self, discard_local: bool) -> Self {
         self.discard_local = discard_local;
         self
     }
 }
 
-/// Offsets at which the history in the store replaces the records of a cluster. Its later records may be lost, too.
+/// Offsets at which the history in the store replaces the records of a cluster. Its later records
+/// may be lost, too.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReplacedOffsets {
@@ -228,8 +236,9 @@ pub struct HiddenOffsets {
     pub partition: PartitionIndex,
     /// The offsets.
     pub offsets: Range<Offset>,
-    /// `deleted` if the catalog has deleted records of this cluster; `expired` if their retention has passed; `missing` if the
-    /// store lacks their objects; `abandoned` if only a catalog that is not adopted lists them.
+    /// `deleted` if the catalog has deleted records of this cluster; `expired` if their retention
+    /// has passed; `missing` if the store lacks their objects; `abandoned` if only a catalog that
+    /// is not adopted lists them.
     pub cause: String,
 }
 
@@ -258,8 +267,8 @@ pub struct StoredCatalog {
 }
 
 impl Admin {
-    /// Asks the leaders which records of a topic are on the disks and in the store. Leaves out the partitions whose leaders
-    /// do not respond within two seconds.
+    /// Asks the leaders which records of a topic are on the disks and in the store. Leaves out the
+    /// partitions whose leaders do not respond within two seconds.
     pub async fn describe_tiers(&self, topic: &str) -> Result<Vec<PartitionTiers>, AdminError> {
         self.tiers(Some(vec![topic.to_owned()])).await
     }
@@ -289,7 +298,8 @@ impl Admin {
         }
     }
 
-    /// The first offset on the disk of a partition's leader. Without tiering it equals the log start.
+    /// The first offset on the disk of a partition's leader. Without tiering it equals the log
+    /// start.
     pub async fn local_start(
         &self,
         topic: &str,
@@ -323,8 +333,9 @@ impl Admin {
         Ok(status)
     }
 
-    /// Has the leader check the trailers of some objects of a partition, and with `records` all their bytes. Begin with
-    /// [`Offset::ZERO`], and continue with [`next`](RemoteVerification::next).
+    /// Has the leader check the trailers of some objects of a partition, and with `records` all
+    /// their bytes. Begin with [`Offset::ZERO`], and continue with
+    /// [`next`](RemoteVerification::next).
     pub async fn verify_remote(
         &self,
         topic: &str,
@@ -342,8 +353,8 @@ impl Admin {
             .await
     }
 
-    /// Attaches the store after a recovery or a restore, or to a new cluster. Tiered topics then continue from the newest
-    /// catalog. Their partitions get leaders after this returns.
+    /// Attaches the store after a recovery or a restore, or to a new cluster. Tiered topics then
+    /// continue from the newest catalog. Their partitions get leaders after this returns.
     pub async fn attach_remote(&self, how: AttachRemote) -> Result<RemoteAttachment, AdminError> {
         self.attach(how, None, false).await
     }

@@ -1,7 +1,7 @@
 //! Asks all brokers about the cluster at once, without depending on any single one.
 //!
-//! A sick broker may be silent, or answer with outdated metadata. So the survey takes the newest description, and waits
-//! only briefly for brokers that this description shows as fenced or sick.
+//! A sick broker may be silent, or answer with outdated metadata. So the survey takes the newest
+//! description, and waits only briefly for brokers that this description shows as fenced or sick.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,16 +26,19 @@ use crate::metadata::address;
 /// The least time for a fenced or sick broker to answer.
 const UNWELL_ANSWER_MIN: Duration = Duration::from_millis(500);
 
-/// On a slow network, such a broker gets this many times what the quickest broker took: it needs a new connection.
+/// On a slow network, such a broker gets this many times what the quickest broker took: it needs a
+/// new connection.
 const ROUND_TRIPS: u32 = 4;
 
 /// The cluster, as all brokers that respond describe it together.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ClusterSurvey {
-    /// The newest description, with the log directories and connections of each broker that responds.
+    /// The newest description, with the log directories and connections of each broker that
+    /// responds.
     pub cluster: DescribeClusterResponse,
-    /// The brokers that do not respond, in ascending order. Another broker at the same address does not count.
+    /// The brokers that do not respond, in ascending order. Another broker at the same address does
+    /// not count.
     pub silent: Vec<BrokerId>,
     /// The wall clocks of the brokers that report theirs.
     pub clocks: Vec<BrokerClock>,
@@ -93,8 +96,8 @@ impl ClusterSurvey {
 }
 
 impl Admin {
-    /// Describes the cluster as all its brokers see it. Takes about half a second if a broker is fenced or sick, and at
-    /// most two seconds more than the quickest broker needs.
+    /// Describes the cluster as all its brokers see it. Takes about half a second if a broker is
+    /// fenced or sick, and at most two seconds more than the quickest broker needs.
     pub async fn survey(&self) -> Result<ClusterSurvey, AdminError> {
         let request = DescribeClusterRequest {};
         let (first_address, mut newest) =
@@ -114,7 +117,8 @@ impl Admin {
                 continue;
             };
             take_own_figures(broker, &answer.cluster);
-            // Older releases do not tell whether their metadata is current, and cannot check the cluster.
+            // Older releases do not tell whether their metadata is current, and cannot check the
+            // cluster.
             let is_older_release = answer.cluster.metadata_version == 0;
             let is_outdated = is_any_current && !answer.cluster.is_current && !is_older_release;
             if broker.leaders == 0 && (is_outdated || is_unwell(broker)) {
@@ -133,9 +137,10 @@ impl Admin {
         Ok(ClusterSurvey { cluster: newest, silent, clocks, admin: self.among(useful) })
     }
 
-    /// Checks that the broker `stop` may be stopped: that no partition would lose its leader or fall below
-    /// `min.insync.replicas`, and that the voters would keep their majority. Without a broker, checks that nothing is
-    /// wrong at all. The check passes if the response has no problems.
+    /// Checks that the broker `stop` may be stopped: that no partition would lose its leader or
+    /// fall below `min.insync.replicas`, and that the voters would keep their majority. Without a
+    /// broker, checks that nothing is wrong at all. The check passes if the response has no
+    /// problems.
     pub async fn check_cluster(
         &self,
         stop: Option<BrokerId>,
@@ -179,7 +184,8 @@ impl Admin {
         }
     }
 
-    /// Returns the broker and its address, and its response if it is this broker that responds there.
+    /// Returns the broker and its address, and its response if it is this broker that responds
+    /// there.
     async fn ask_broker(
         &self,
         broker: BrokerId,
@@ -206,13 +212,15 @@ fn is_unwell(broker: &DescribedBroker) -> bool {
     broker.sickness.is_some() || matches!(broker.state.as_str(), "fenced" | "stopping")
 }
 
-/// Orders descriptions from the oldest to the newest. Older releases report no index; their controller is taken to know best.
+/// Orders descriptions from the oldest to the newest. Older releases report no index; their
+/// controller is taken to know best.
 fn recency(cluster: &DescribeClusterResponse) -> (bool, bool, u64) {
     let is_controller = responder(cluster) == Some(cluster.controller);
     (cluster.is_current, is_controller && cluster.metadata_version == 0, cluster.metadata_index)
 }
 
-/// The longest time for which any broker has seen this start of `broker` fenced. Brokers that started later know none.
+/// The longest time for which any broker has seen this start of `broker` fenced. Brokers that
+/// started later know none.
 fn fenced_ms(broker: &DescribedBroker, answers: &BTreeMap<BrokerId, Answer>) -> Option<u64> {
     let views = answers.values().flat_map(|answer| &answer.cluster.brokers);
     let views =

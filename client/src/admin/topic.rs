@@ -86,8 +86,8 @@ impl NewTopic {
     }
 
     /// Makes the topic a read-only mirror of `source`, a text that identifies a topic of another
-    /// cluster. `source_epoch_max` is the highest leader epoch of that topic, or -1. Needs the right
-    /// to alter the cluster.
+    /// cluster. `source_epoch_max` is the highest leader epoch of that topic, or -1. Needs the
+    /// right to alter the cluster.
     pub fn mirror_of(self, source: impl Into<String>, source_epoch_max: LeaderEpoch) -> Self {
         let first_epoch = source_epoch_max.get().max(0).saturating_add(EPOCHS_SKIPPED);
         self.config(MIRROR_SOURCE, source).config(MIRROR_FIRST_EPOCH, first_epoch.to_string())

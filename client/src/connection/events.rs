@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use crate::clock::millis;
 
-/// A connection to a broker was opened or lost. See [`ClientBuilder::on_connection`](crate::ClientBuilder::on_connection).
+/// A connection to a broker was opened or lost. See
+/// [`ClientBuilder::on_connection`](crate::ClientBuilder::on_connection).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ConnectionEvent {

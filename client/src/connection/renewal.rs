@@ -27,7 +27,8 @@ pub(super) struct Renewal {
     /// The time limit for the provider.
     timeout: Duration,
     ends_at: Instant,
-    /// Waits for the next attempt and then for the provider. Never ready while a request is in flight.
+    /// Waits for the next attempt and then for the provider. Never ready while a request is in
+    /// flight.
     next: Token,
 }
 
@@ -89,7 +90,8 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// A session of 90 s whose provider fails `failures` times, and the seconds at which it was called.
+    /// A session of 90 s whose provider fails `failures` times, and the seconds at which it was
+    /// called.
     fn session(failures: usize) -> (Renewal, Arc<Mutex<Vec<u64>>>) {
         let (calls, started_at) = (Arc::new(Mutex::new(Vec::new())), now());
         let seen = calls.clone();

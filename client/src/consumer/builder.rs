@@ -1,4 +1,5 @@
-//! The builder that sets the options of a consumer and starts it. `group/builder.rs` has the options of a group.
+//! The builder that sets the options of a consumer and starts it. `group/builder.rs` has the
+//! options of a group.
 
 use std::time::Duration;
 
@@ -124,8 +125,9 @@ impl ConsumerBuilder {
         self
     }
 
-    /// The rack or zone of this consumer. It then reads each partition from an in-sync replica in that rack, if there is
-    /// one, and otherwise from the leader. By default it reads from the leaders.
+    /// The rack or zone of this consumer. It then reads each partition from an in-sync replica in
+    /// that rack, if there is one, and otherwise from the leader. By default it reads from the
+    /// leaders.
     pub fn rack(mut self, rack: impl Into<String>) -> Self {
         self.options.rack = Some(rack.into());
         self

@@ -67,7 +67,8 @@ pub struct Consumer {
     /// Slots that the next call releases: the application is handling their event.
     releasing: Vec<usize>,
     group: Option<GroupHandle>,
-    /// Whether a partition was assigned again while it had returned records that were not committed.
+    /// Whether a partition was assigned again while it had returned records that were not
+    /// committed.
     has_lost_records: bool,
     /// The positions in a transaction whose commit was requested, until its outcome is applied.
     committing: Option<(Vec<CommitItem>, CommitOutcome)>,

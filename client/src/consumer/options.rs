@@ -16,7 +16,8 @@ const RACK_CHARS_MAX: u64 = 249;
 
 /// The reaction if the log does not hold the next offset to read.
 ///
-/// All but [`Self::Fail`] report [`GroupEvent::OffsetOutOfRange`](crate::GroupEvent::OffsetOutOfRange).
+/// All but [`Self::Fail`] report
+/// [`GroupEvent::OffsetOutOfRange`](crate::GroupEvent::OffsetOutOfRange).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnOutOfRange {
     /// Return an error with the offsets that the log holds, and stop reading the partition until a

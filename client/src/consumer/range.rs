@@ -40,7 +40,8 @@ pub struct PartitionRange {
     pub offsets: Range<Offset>,
     /// The timestamp of the first record, if the range starts at a time.
     pub start_timestamp: Option<TimestampMs>,
-    /// The position that a consumer looks up again if the log start passes it before the first fetch.
+    /// The position that a consumer looks up again if the log start passes it before the first
+    /// fetch.
     pub(super) origin: StartAt,
     /// From the start to the end that were requested, also outside of the log.
     requested: Range<Offset>,
@@ -156,7 +157,8 @@ impl RangeLookup<'_> {
         if from == StartAt::Committed || until == StartAt::Committed {
             return Err(ConfigError::NoGroup.into());
         }
-        // The ends come first. Later ends would skip the records that arrive during a search by time.
+        // The ends come first. Later ends would skip the records that arrive during a search by
+        // time.
         let mut ranges = self.logs(partitions, from).await?;
         let (starts, ends) =
             try_join(self.by_time(partitions, from), self.by_time(partitions, until)).await?;
@@ -204,7 +206,8 @@ impl RangeLookup<'_> {
         self.router.list_offsets(self.topic, partitions, query, self.isolation).await
     }
 
-    /// If no record of a log is older than the requested time, deleted records may be recent enough, too.
+    /// If no record of a log is older than the requested time, deleted records may be recent
+    /// enough, too.
     async fn include_deleted(self, ranges: &mut [PartitionRange]) -> Result<(), AdminError> {
         let mut shortened: Vec<_> =
             ranges.iter_mut().filter(|range| range.log.start > Offset::ZERO).collect();

@@ -1,5 +1,5 @@
-//! The cluster that a client uses: that of the first broker that it reaches. Brokers of another one are refused, because
-//! their topics and leaders must not be mixed. Pure.
+//! The cluster that a client uses: that of the first broker that it reaches. Brokers of another one
+//! are refused, because their topics and leaders must not be mixed. Pure.
 //!
 //! - `Unbound -> Bound`: the first broker accepts a connection.
 //! - `Bound -> Bound` to another cluster: the former one had a single broker, no connection to it

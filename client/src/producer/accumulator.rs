@@ -424,7 +424,8 @@ impl Accumulator {
 
     /// Keeps the builder of a batch of `bytes` for later use.
     pub(crate) fn recycle(&self, builder: BatchBuilder, bytes: usize) {
-        // The buffer of a single large record would break the bound on the memory of spare builders.
+        // The buffer of a single large record would break the bound on the memory of spare
+        // builders.
         if bytes > 2 * self.batch_bytes {
             return;
         }

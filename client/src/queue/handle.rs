@@ -121,8 +121,8 @@ impl Client {
 }
 
 impl Queue {
-    /// The topics in which the queue has start offsets, as far as the user may describe them. Fails if the user may describe
-    /// none of them.
+    /// The topics in which the queue has start offsets, as far as the user may describe them. Fails
+    /// if the user may describe none of them.
     pub async fn topics(&self) -> Result<Vec<TopicName>, AdminError> {
         let known = || self.topics.lock().unwrap_or_else(PoisonError::into_inner);
         let recent = known().clone().filter(|(_, time)| now() < *time + TOPICS_AGE_MAX);
@@ -145,15 +145,17 @@ impl Queue {
         for topic in &topics {
             self.router.metadata().want(topic);
         }
-        // Also finds added partitions. If the refresh fails, the leaders are missing and looked up again.
+        // Also finds added partitions. If the refresh fails, the leaders are missing and looked up
+        // again.
         let _ = self.router.refresh(self.router.image().version).await;
         // A queue has no topic while its only topic is being replaced.
         *known() = (!topics.is_empty()).then(|| (topics.clone(), now()));
         Ok(topics)
     }
 
-    /// Locks and returns up to `count` records. Waits up to `wait` for the first record, and returns
-    /// an empty list if there is none. Records of a dropped call stay locked until their locks expire.
+    /// Locks and returns up to `count` records. Waits up to `wait` for the first record, and
+    /// returns an empty list if there is none. Records of a dropped call stay locked until their
+    /// locks expire.
     ///
     /// Once a leader has given records, the other leaders have a quarter of the locks' time to
     /// respond. The records of a later response stay locked, too. Damage fails the call only if all
@@ -205,11 +207,11 @@ impl Queue {
         }
     }
 
-    /// Sends acknowledgements, and repeats those that are unconfirmed. Returns their results in their
-    /// order. A success has the remaining time of the lock, which matters after a renewal.
+    /// Sends acknowledgements, and repeats those that are unconfirmed. Returns their results in
+    /// their order. A success has the remaining time of the lock, which matters after a renewal.
     ///
-    /// A lock that is lost fails with [`ErrorCode::LockLost`]. So may a release whose first response
-    /// was lost; accepting and rejecting can be repeated.
+    /// A lock that is lost fails with [`ErrorCode::LockLost`]. So may a release whose first
+    /// response was lost; accepting and rejecting can be repeated.
     pub async fn acknowledge(
         &self,
         acknowledgements: impl IntoIterator<Item = Acknowledgement>,
@@ -280,9 +282,9 @@ impl Queue {
             .collect()
     }
 
-    /// Joins the queue with [`MemberEpoch::JOIN`], stays a member with the returned epoch, or leaves
-    /// with [`MemberEpoch::LEAVE`]. Members show in the description of the queue, and prevent a reset.
-    /// `member` is a unique id, such as a random UUID.
+    /// Joins the queue with [`MemberEpoch::JOIN`], stays a member with the returned epoch, or
+    /// leaves with [`MemberEpoch::LEAVE`]. Members show in the description of the queue, and
+    /// prevent a reset. `member` is a unique id, such as a random UUID.
     pub async fn heartbeat(
         &self,
         member: &str,

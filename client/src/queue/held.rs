@@ -1,4 +1,5 @@
-//! The records that one call has locked so far. Their locks run while the call asks further leaders.
+//! The records that one call has locked so far. Their locks run while the call asks further
+//! leaders.
 
 use tokio::time::timeout_at;
 

@@ -64,8 +64,9 @@ impl<'a> Attempts<'a> {
         self
     }
 
-    /// The timeout of the next attempt: the request timeout or most of the remaining time, whichever
-    /// is shorter. The rest of the time is for the broker's response, which says why it timed out.
+    /// The timeout of the next attempt: the request timeout or most of the remaining time,
+    /// whichever is shorter. The rest of the time is for the broker's response, which says why it
+    /// timed out.
     pub(super) fn timeout(&self) -> Duration {
         let remaining = self.deadline.saturating_duration_since(now());
         self.request_timeout.min(remaining / 20 * 19)

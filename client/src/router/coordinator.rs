@@ -1,4 +1,5 @@
-//! Finds the coordinator of a group or a transactional id, and sends requests to it wherever it moves.
+//! Finds the coordinator of a group or a transactional id, and sends requests to it wherever it
+//! moves.
 
 use std::sync::Arc;
 
@@ -166,9 +167,9 @@ impl Router {
         }
     }
 
-    /// Sends a request to every live broker in `target` and retries until the API timeout. `lacks` returns the
-    /// error of an incomplete response, which is requested again; at the deadline, incomplete
-    /// responses are accepted.
+    /// Sends a request to every live broker in `target` and retries until the API timeout. `lacks`
+    /// returns the error of an incomplete response, which is requested again; at the deadline,
+    /// incomplete responses are accepted.
     pub(crate) async fn ask_every_broker<R: Request>(
         &self,
         operation: &str,

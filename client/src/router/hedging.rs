@@ -81,8 +81,8 @@ impl Router {
     }
 }
 
-/// The later error, unless the earlier one is about TLS or the login: a broker that is down must not
-/// hide a wrong password.
+/// The later error, unless the earlier one is about TLS or the login: a broker that is down must
+/// not hide a wrong password.
 fn more_telling(earlier: CallError, later: CallError) -> CallError {
     if earlier.security_problem().is_some() { earlier } else { later }
 }

@@ -1,6 +1,7 @@
 //! Sends calls to the schema registry, wherever it moves.
 //!
-//! Every broker names the leader of `_schemas` in its refusal. The metadata would not do: it hides that topic from most users.
+//! Every broker names the leader of `_schemas` in its refusal. The metadata would not do: it hides
+//! that topic from most users.
 
 use std::sync::{Arc, PoisonError};
 
@@ -14,7 +15,8 @@ use crate::metadata::address;
 use crate::pool::Lane;
 
 impl Router {
-    /// Repeats the call while a broker refuses it for a temporary cause. At the API timeout, returns the last refusal.
+    /// Repeats the call while a broker refuses it for a temporary cause. At the API timeout,
+    /// returns the last refusal.
     pub(crate) async fn ask_registry(
         &self,
         request: &CallRegistryRequest,
@@ -86,7 +88,8 @@ impl Router {
                     self.note_response(&address);
                     return Ok((address, response));
                 }
-                // Then the cluster has no registry, even if a broker that is down has a newer release.
+                // Then the cluster has no registry, even if a broker that is down has a newer
+                // release.
                 Err(error @ CallError::Unsupported { .. }) => return Err(error),
                 Err(error) => failure = error,
             }

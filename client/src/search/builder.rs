@@ -178,7 +178,8 @@ impl SearchBuilder {
             refinement,
             ranges: Mutex::default(),
         };
-        // After a failure each partition resolves its own range, so only unavailable partitions fail.
+        // After a failure each partition resolves its own range, so only unavailable partitions
+        // fail.
         let led: Vec<_> =
             positions.iter().copied().filter(|it| query.leader(it.0).is_some()).collect();
         drop(timeout(RESOLVE_MAX, query.resolve(&led)).await);

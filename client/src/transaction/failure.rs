@@ -5,7 +5,8 @@ use thalweg_protocol::ErrorCode;
 use crate::consumer::CommitError;
 use crate::error::{AdminError, SendError, TransactionError};
 
-/// The error for a failed request to the coordinator, if the transaction is certainly not committed.
+/// The error for a failed request to the coordinator, if the transaction is certainly not
+/// committed.
 pub(super) fn of_coordinator(id: &str, error: &AdminError) -> TransactionError {
     match error {
         AdminError::Refused { code: ErrorCode::ProducerFenced, message, .. } => {

@@ -66,8 +66,8 @@ impl TransactionalProducer {
     }
 
     /// Begins a transaction. Sends a request only if the previous transaction has yet to be
-    /// aborted. Fails with [`TransactionError::Unknown`] while the outcome of the previous commit is
-    /// unknown.
+    /// aborted. Fails with [`TransactionError::Unknown`] while the outcome of the previous commit
+    /// is unknown.
     pub async fn begin(&mut self) -> Result<Transaction<'_>, TransactionError> {
         Transaction::begin(&mut self.session, None).await
     }

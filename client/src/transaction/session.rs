@@ -4,7 +4,8 @@
 //! - `Open -> Ready`: the coordinator has confirmed the abort.
 //! - `Open -> Committing`: everything is acknowledged, and the commit is about to be requested.
 //! - `Committing -> Ready`: the coordinator has confirmed the commit, or has shown that it failed.
-//! - `Committing -> Open`: the only request to commit was refused, and the abort has yet to succeed.
+//! - `Committing -> Open`: the only request to commit was refused, and the abort has yet to
+//!   succeed.
 //! - `Open, Committing -> Over`: the producer is fenced, or the outcome can no longer be learned.
 //!
 //! The state changes before each request, so that a cancelled future leaves a true state behind.
@@ -43,9 +44,11 @@ pub(super) struct Session {
     options: ProducerOptions,
     coordinator: Coordinator,
     state: State,
-    /// The outcome of the latest transaction, which counts as aborted until its commit is confirmed.
+    /// The outcome of the latest transaction, which counts as aborted until its commit is
+    /// confirmed.
     latest: Option<Marker>,
-    /// Sends the records. An abort drops it with its batches, and the next transaction starts another.
+    /// Sends the records. An abort drops it with its batches, and the next transaction starts
+    /// another.
     producer: Option<Producer>,
     /// Runs the abort of a dropped transaction.
     runtime: Handle,

@@ -1,4 +1,5 @@
-//! Searches while leaders move, are down, or cannot search. `tools/tests/cli` tests the hits, with a real broker.
+//! Searches while leaders move, are down, or cannot search. `tools/tests/cli` tests the hits, with
+//! a real broker.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -125,8 +125,8 @@ async fn fenced_member_reports_loss_and_rejoins() {
     assert_eq!(committed(&cluster), [1]);
 }
 
-/// Reads one record, and loses the partition. Another member commits offset 3, and the consumer gets
-/// the partition back while the application does not read.
+/// Reads one record, and loses the partition. Another member commits offset 3, and the consumer
+/// gets the partition back while the application does not read.
 async fn reassigned() -> (Cluster, Consumer, ConsumedRecord) {
     let (cluster, client) = cluster(1, 1, 4).await;
     let assignments = Arc::new(AtomicUsize::new(0));

@@ -1,4 +1,5 @@
-//! Gets a small document over HTTP or HTTPS, on a connection of its own, also as the response to a form.
+//! Gets a small document over HTTP or HTTPS, on a connection of its own, also as the response to a
+//! form.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
@@ -101,7 +102,8 @@ impl Request<'_> {
         exchange(self.connect().await?, request, &[StatusCode::OK], bytes_max).await
     }
 
-    /// Sends an encoded form. Also returns the body of a response with status 400 or 401, in which OAuth explains a refusal.
+    /// Sends an encoded form. Also returns the body of a response with status 400 or 401, in which
+    /// OAuth explains a refusal.
     pub async fn post(self, form: String) -> Result<Bytes, DownloadError> {
         let head =
             self.head(Method::POST).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
@@ -154,7 +156,8 @@ async fn exchange(
         let body = Limited::new(response.into_body(), bytes_max).collect().await;
         Ok(body.map_err(DownloadError::Exchange)?.to_bytes())
     };
-    // The connection moves the bytes. The response reports its errors, and may still be unread when it ends.
+    // The connection moves the bytes. The response reports its errors, and may still be unread when
+    // it ends.
     let connection = async {
         let _ = connection.await;
         std::future::pending().await

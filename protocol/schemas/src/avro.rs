@@ -1,7 +1,8 @@
 //! Avro: payloads as JSON and back, and the identity and compatibility of schemas.
 //!
-//! Avro's own JSON encoding wraps each union in an object, and hides decimals in bytes. Here a union
-//! is its value and a decimal is a number, so that the path of a field is as a user expects it.
+//! Avro's own JSON encoding wraps each union in an object, and hides decimals in bytes. Here a
+//! union is its value and a decimal is a number, so that the path of a field is as a user expects
+//! it.
 //!
 //! Avro's Rust library is not used, because it refuses schemas that registries hold, and gives up a
 //! whole record for one odd field. The tests compare this reader with that library's writer.

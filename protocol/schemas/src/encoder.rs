@@ -40,8 +40,8 @@ impl Encoder {
     }
 
     /// `message` is the full or the short name of a Protobuf message, or of a record in an Avro
-    /// schema that is a union, or the title of a JSON Schema. The defaults are the first message, and
-    /// the first branch that fits.
+    /// schema that is a union, or the title of a JSON Schema. The defaults are the first message,
+    /// and the first branch that fits.
     ///
     /// Needs the stack of [`on_compiler_thread`].
     pub fn new(source: &Source, message: Option<&str>) -> Result<Self, String> {

@@ -1,7 +1,7 @@
 //! JSON Schema: the validation of values, and the compatibility of schemas.
 //!
-//! The `parser` turns documents of any `draft` into one `graph`, whose nodes have the meaning of the
-//! draft 2020-12, and whose edges include the references. The `validator` and the check of
+//! The `parser` turns documents of any `draft` into one `graph`, whose nodes have the meaning of
+//! the draft 2020-12, and whose edges include the references. The `validator` and the check of
 //! `compatibility` work on that graph.
 //!
 //! No library validates: the check needs the graph and a validator of its own for `enum`, and each

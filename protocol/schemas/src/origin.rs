@@ -63,8 +63,9 @@ impl Origin {
         }
     }
 
-    /// Fails if a field has changed between `bytes` and `string`. Avro and Protobuf allow that change, but JSON has the
-    /// bytes in Base64, so only the stored bytes show which of the two a text was.
+    /// Fails if a field has changed between `bytes` and `string`. Avro and Protobuf allow that
+    /// change, but JSON has the bytes in Base64, so only the stored bytes show which of the two a
+    /// text was.
     pub(crate) fn check_bytes(&self, json: &[u8], payload: &[u8]) -> Result<(), String> {
         let was_json = self.format.as_deref() == Some(SchemaFormat::Json.name());
         if was_json || self.stored.is_empty() || self.stored.ends_with(payload) {

@@ -128,8 +128,8 @@ pub(super) fn check_records_with<T>(
     checked
 }
 
-/// Checks a batch that the log of another cluster has stored: its checksum, its header and its control
-/// record. Compaction may have removed records. The others are not read.
+/// Checks a batch that the log of another cluster has stored: its checksum, its header and its
+/// control record. Compaction may have removed records. The others are not read.
 pub fn check_copied(batch: &Batch) -> Result<(), BatchError> {
     let header = &batch.header;
     let BatchHeader { attributes, record_count, last_offset_delta, .. } = *header;

@@ -1,9 +1,9 @@
-//! Control batches: the markers that end a transaction, and the seals of mirrors. Brokers write them,
-//! and consumers skip them.
+//! Control batches: the markers that end a transaction, and the seals of mirrors. Brokers write
+//! them, and consumers skip them.
 //!
-//! A control batch holds one record. Its key is `version i16 = 0, kind i16` (0 abort, 1 commit, 1000
-//! seal). The value of a marker is `version i16 = 0, coordinator epoch i32`, and that of a seal only
-//! the version.
+//! A control batch holds one record. Its key is `version i16 = 0, kind i16` (0 abort, 1 commit,
+//! 1000 seal). The value of a marker is `version i16 = 0, coordinator epoch i32`, and that of a
+//! seal only the version.
 
 use bytes::Bytes;
 
@@ -106,8 +106,8 @@ impl ControlRecord {
     }
 }
 
-/// Builds a seal, with base offset 0 and leader epoch -1. A log forgets all producers at a seal. It has
-/// no timestamp, so that no search by time finds it.
+/// Builds a seal, with base offset 0 and leader epoch -1. A log forgets all producers at a seal. It
+/// has no timestamp, so that no search by time finds it.
 pub fn seal() -> Bytes {
     let mut builder = BatchBuilder::new(Compression::None, HEADER_BYTES);
     builder.try_append(
@@ -120,8 +120,8 @@ pub fn seal() -> Bytes {
     builder.build_with(attributes, ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE)
 }
 
-/// Like [`BatchHeader::is_seal`](super::BatchHeader::is_seal), for a batch from another cluster: also
-/// checks the record.
+/// Like [`BatchHeader::is_seal`](super::BatchHeader::is_seal), for a batch from another cluster:
+/// also checks the record.
 pub fn is_seal(batch: &Batch) -> bool {
     batch.header.is_seal() && batch.bytes().get(HEADER_BYTES..) == seal().get(HEADER_BYTES..)
 }

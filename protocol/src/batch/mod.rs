@@ -1,10 +1,10 @@
 //! Record batches: the same format from producers, on disk and to consumers.
 //!
 //! Owns Kafka's batch format 2 with its five codecs: the header ([`BatchHeader`]), reading
-//! ([`BatchReader`], [`Records`]), building ([`BatchBuilder`], [`BatchRewriter`] for compaction, and
-//! [`Recompressor`]), the leader's checks ([`check_produced`]), control records ([`control`]) and
-//! skipping aborted transactions ([`AbortFilter`]). Never does I/O.
-//! Reading a record neither copies nor allocates.
+//! ([`BatchReader`], [`Records`]), building ([`BatchBuilder`], [`BatchRewriter`] for compaction,
+//! and [`Recompressor`]), the leader's checks ([`check_produced`]), control records ([`control`])
+//! and skipping aborted transactions ([`AbortFilter`]). Never does I/O. Reading a record neither
+//! copies nor allocates.
 //!
 //! Invariants: invalid bytes cause neither panics nor allocations above the given limit; base
 //! offset and leader epoch are not under the checksum, so that a batch is checked once and then

@@ -10,8 +10,8 @@ message! {
     /// Names the groups.
     pub struct DescribeShareGroupOffsetsRequest {
         pub groups: Vec<ShareOffsetsGroup>,
-        /// Only Thalweg has this field, and Kafka ignores it. With it, a request about all topics of
-        /// one group gets the entries instead of the lag.
+        /// Only Thalweg has this field, and Kafka ignores it. With it, a request about all topics
+        /// of one group gets the entries instead of the lag.
         pub with_entries: bool [0+, tag 10000],
     }
 

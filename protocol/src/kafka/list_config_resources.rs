@@ -6,7 +6,8 @@ use super::{ApiKey, ErrorCode, Request};
 message! {
     /// Asks for resources by type. Version 0 asks for subscriptions to metrics of clients.
     pub struct ListConfigResourcesRequest {
-        /// 2: topics, 4: brokers, 8: their loggers, 16: subscriptions to metrics of clients, 32: groups. Empty: all types.
+        /// 2: topics, 4: brokers, 8: their loggers, 16: subscriptions to metrics of clients, 32:
+        /// groups. Empty: all types.
         pub resource_types: Vec<i8> [1+],
     }
 

@@ -14,7 +14,8 @@ message! {
         pub partitions: Vec<MirroredPartition>,
     }
 
-    /// The append to one partition. If it adds no offset, it only confirms that the topic is a mirror.
+    /// The append to one partition. If it adds no offset, it only confirms that the topic is a
+    /// mirror.
     pub struct MirroredPartition {
         /// The topic.
         pub topic: TopicId,
@@ -22,7 +23,8 @@ message! {
         pub partition: PartitionIndex,
         /// The leader's epoch that the client knows, or -1.
         pub leader_epoch: LeaderEpoch,
-        /// The offset at which the log must end. An append that adds no offset may have -1 for any end.
+        /// The offset at which the log must end. An append that adds no offset may have -1 for any
+        /// end.
         pub expected_end: Offset,
         /// The offset up to which empty batches follow the last batch, or -1.
         pub fill_to: Offset,
@@ -48,7 +50,8 @@ message! {
         pub high_watermark: Offset,
         /// The last stable offset.
         pub last_stable: Offset,
-        /// In a tiered topic, the bytes below the last stable offset that may not leave the disk yet.
+        /// In a tiered topic, the bytes below the last stable offset that may not leave the disk
+        /// yet.
         pub unsaved_bytes: u64,
     }
 }

@@ -43,7 +43,8 @@ message! {
 }
 
 impl CallRegistryRequest {
-    /// Whether a call may change the registry. Lookups and checks only read, although they have a body.
+    /// Whether a call may change the registry. Lookups and checks only read, although they have a
+    /// body.
     pub fn may_change(method: &str, path: &str) -> bool {
         let path = path.split_once('?').map_or(path, |(path, _query)| path);
         let segments: Vec<_> = path.split('/').filter(|segment| !segment.is_empty()).collect();

@@ -119,8 +119,8 @@ message! {
     }
 }
 
-/// The checksum by which a redrive compares a record with its dead letter: the CRC-64/NVME of key and
-/// value, each after its length as an `i64`, or after -1 if it is null.
+/// The checksum by which a redrive compares a record with its dead letter: the CRC-64/NVME of key
+/// and value, each after its length as an `i64`, or after -1 if it is null.
 pub fn job_checksum(key: Option<&[u8]>, value: Option<&[u8]>) -> u64 {
     let mut digest = crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc64Nvme);
     for part in [key, value] {

@@ -67,7 +67,8 @@ message! {
         pub native_connections: u32 where version >= 1,
         /// Open connections of clients with Kafka's protocol; 0 for all but the responding broker.
         pub kafka_connections: u32 where version >= 1,
-        /// Whether it is fenced. A broker that has stopped cleanly is, although its state is `stopping`.
+        /// Whether it is fenced. A broker that has stopped cleanly is, although its state is
+        /// `stopping`.
         pub is_fenced: bool where version >= 2,
         /// The time since it was fenced, in milliseconds; `None` if it is not fenced, or was fenced
         /// before the responding broker started.

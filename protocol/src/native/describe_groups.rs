@@ -16,7 +16,8 @@ pub enum QueueLimit {
     Paused,
     /// `share.partition.max.record.locks` records are locked.
     Locks,
-    /// The partition has the most delayed, locked and retried records, or keys with unfinished records.
+    /// The partition has the most delayed, locked and retried records, or keys with unfinished
+    /// records.
     Entries,
     /// The queues at the partition's leader have used up their memory for such records.
     Memory,

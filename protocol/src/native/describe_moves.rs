@@ -88,7 +88,8 @@ message! {
         pub is_urgent: bool,
         /// The cause and the remedy, for people.
         pub message: String,
-        /// One of the affected partitions, such as `events:0`, if the caller may describe its topic.
+        /// One of the affected partitions, such as `events:0`, if the caller may describe its
+        /// topic.
         pub example: Option<String>,
     }
 }

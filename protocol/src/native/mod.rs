@@ -1,7 +1,8 @@
 //! The native protocol: the preface, the headers, and one file for each pair of messages.
 //!
-//! Owns the wire format of every message, as specified in `docs/formats/native-protocol.md` and pinned by
-//! golden files in `tests/golden/native`. Knows no sockets: [`crate::frame`] splits the frames.
+//! Owns the wire format of every message, as specified in `docs/formats/native-protocol.md` and
+//! pinned by golden files in `tests/golden/native`. Knows no sockets: [`crate::frame`] splits the
+//! frames.
 //!
 //! `docs/formats/native-messages.md` is generated from the declarations and their doc comments, so
 //! these also address the authors of clients in other languages.

@@ -37,8 +37,8 @@ message! {
         pub partition: PartitionIndex,
         /// The kind of change.
         pub action: MoveAction,
-        /// The brokers that are to have a replica, the preferred leader first. Only for the start of
-        /// a move.
+        /// The brokers that are to have a replica, the preferred leader first. Only for the start
+        /// of a move.
         pub to: Vec<BrokerId>,
     }
 
@@ -56,7 +56,8 @@ message! {
         pub partition: PartitionIndex,
         /// Why the change was refused.
         pub error: Option<ApiError>,
-        /// Whether anything was changed, or would be. A cancellation without a move changes nothing.
+        /// Whether anything was changed, or would be. A cancellation without a move changes
+        /// nothing.
         pub changed: bool,
     }
 }

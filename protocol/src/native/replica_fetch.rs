@@ -142,8 +142,8 @@ message! {
         pub log_start: Offset,
         /// No replica removes tombstones from this offset on.
         pub tombstones_kept_from: Offset,
-        /// Producers below this id may continue at any sequence: the leader may have discarded their
-        /// state.
+        /// Producers below this id may continue at any sequence: the leader may have discarded
+        /// their state.
         pub discarded_end: ProducerId,
         /// Complete batches as they are stored; empty if only the offsets have changed.
         pub records: Bytes,

@@ -12,7 +12,8 @@ message! {
         /// The queue.
         pub group: String,
         /// Whether to replace the offsets and the state of an existing queue without members.
-        /// Otherwise the group is created or turned into a queue, and keeps the offsets that it has.
+        /// Otherwise the group is created or turned into a queue, and keeps the offsets that it
+        /// has.
         pub is_reset: bool,
         /// The start offsets.
         pub topics: Vec<CommitTopic>,

@@ -466,7 +466,8 @@ fn largest_sequence_wraps() {
     assert_eq!(check(&batch).unwrap().last_sequence(), Sequence::new(0));
 }
 
-/// Offsets, times, keys, headers and the producer stay. Only the size, the codec and the checksum may change.
+/// Offsets, times, keys, headers and the producer stay. Only the size, the codec and the checksum
+/// may change.
 #[test]
 fn recompressed_batch_has_the_same_records() {
     let records = |batch: &[u8]| {

@@ -16,7 +16,8 @@ pub(crate) fn describe_cluster_1() -> (DescribeClusterRequest, DescribeClusterRe
     (request, response)
 }
 
-/// Version 2 adds sickness, the time since a broker was fenced, the metadata's version and the clock.
+/// Version 2 adds sickness, the time since a broker was fenced, the metadata's version and the
+/// clock.
 pub(crate) fn describe_cluster_2() -> (DescribeClusterRequest, DescribeClusterResponse) {
     let (request, mut response) = describe_cluster_1();
     let broker = &mut response.brokers[0];

@@ -1,5 +1,5 @@
-//! Generates the messages, error codes and hexadecimal blocks in `docs/formats/native-*.md` from the
-//! declarations and the test vectors. `BLESS=1` rewrites these regions of the pages.
+//! Generates the messages, error codes and hexadecimal blocks in `docs/formats/native-*.md` from
+//! the declarations and the test vectors. `BLESS=1` rewrites these regions of the pages.
 
 use std::any::type_name;
 use std::{env, fs};

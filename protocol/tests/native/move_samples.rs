@@ -1,4 +1,5 @@
-//! The values in the test vectors of messages about moves, drains and the cluster's settings, repeated in Rust.
+//! The values in the test vectors of messages about moves, drains and the cluster's settings,
+//! repeated in Rust.
 
 use thalweg_protocol::native::*;
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};

@@ -172,7 +172,8 @@ fn explain_certificate(error: &CertificateError) -> (Cause, String) {
     }
 }
 
-/// Lists the first names of a certificate, which `rustls` gives as `DnsName("a")` or `IpAddress(b)`.
+/// Lists the first names of a certificate, which `rustls` gives as `DnsName("a")` or
+/// `IpAddress(b)`.
 fn only_for(presented: &[String]) -> String {
     const NAMES_MAX: usize = 8;
     let bare = |name: &String| {

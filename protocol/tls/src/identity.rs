@@ -59,8 +59,8 @@ impl Identity {
         Ok(identity)
     }
 
-    /// Like [`Self::parse`], but also takes the certificates that only other products accept: those of version 1,
-    /// and those that are marked as CAs.
+    /// Like [`Self::parse`], but also takes the certificates that only other products accept: those
+    /// of version 1, and those that are marked as CAs.
     pub fn parse_unchecked(
         certificates: &KeyFile,
         key: Option<&KeyFile>,
@@ -111,8 +111,8 @@ impl Identity {
         Ok(())
     }
 
-    /// The subject of the CA that has issued the last certificate of the chain. The other side needs
-    /// its own copy of that CA.
+    /// The subject of the CA that has issued the last certificate of the chain. The other side
+    /// needs its own copy of that CA.
     pub fn last_issuer(&self) -> &str {
         self.chain.last().unwrap_or(self.certificate()).issuer()
     }

@@ -39,7 +39,8 @@ const BINDING_LABEL: &[u8] = b"EXPORTER-Channel-Binding";
 
 /// A TCP connection, plain or with TLS. Flush it after writing.
 ///
-/// An end without `close_notify` reads as a normal end: in all our protocols, messages have lengths.
+/// An end without `close_notify` reads as a normal end: in all our protocols, messages have
+/// lengths.
 #[derive(Debug)]
 pub struct Stream {
     reader: OwnedReadHalf,

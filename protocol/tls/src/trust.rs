@@ -41,8 +41,9 @@ impl Trust {
         Self::of(certificates(file, password)?, Vec::new(), file.name())
     }
 
-    /// Like [`Self::parse`], for several files. As in Java, a server may also show any certificate of the files as its
-    /// own, even one that is marked as a CA. `name` stands for the files in errors.
+    /// Like [`Self::parse`], for several files. As in Java, a server may also show any certificate
+    /// of the files as its own, even one that is marked as a CA. `name` stands for the files in
+    /// errors.
     pub fn parse_for_other_products(
         files: &[KeyFile],
         password: Option<&str>,

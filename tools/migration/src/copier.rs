@@ -47,7 +47,8 @@ pub struct Copier {
 }
 
 impl Copier {
-    /// Checks both clusters, copies ACLs and quotas, creates the mirrors, and begins to copy records.
+    /// Checks both clusters, copies ACLs and quotas, creates the mirrors, and begins to copy
+    /// records.
     pub async fn start(
         admin: Admin,
         source: Source,
@@ -131,7 +132,8 @@ impl Copier {
     }
 
     /// Waits until each partition has reached an end that the source had after the start, and then
-    /// commits the offsets of the groups. Returns the topics that have no mirror because of a problem.
+    /// commits the offsets of the groups. Returns the topics that have no mirror because of a
+    /// problem.
     pub async fn catch_up(&self) -> Result<Vec<String>, Failure> {
         self.guard(async {
             self.await_partitions().await?;

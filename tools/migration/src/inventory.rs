@@ -141,7 +141,8 @@ impl Inventory {
         self.read_promotions(admin).await
     }
 
-    /// Reads the stored promotions, and finds the ends of promoted topics that have no entry, as after release 0.3.0.
+    /// Reads the stored promotions, and finds the ends of promoted topics that have no entry, as
+    /// after release 0.3.0.
     pub(crate) async fn read_promotions(&mut self, admin: &Admin) -> Result<(), Failure> {
         self.state.refresh(admin).await?;
         self.promoted = self.state.of_source(&self.cluster);
@@ -181,7 +182,8 @@ impl Inventory {
         })
     }
 
-    /// Like [`Self::actions`], with the mirrors and promoted topics that the copiers have neither named nor excluded.
+    /// Like [`Self::actions`], with the mirrors and promoted topics that the copiers have neither
+    /// named nor excluded.
     pub(crate) fn audited(&self, scope: &Scope) -> Vec<(String, Action)> {
         let promoting: BTreeSet<_> = scope.promoting.iter().map(String::as_str).collect();
         self.actions_where(|name, action| {
@@ -259,8 +261,8 @@ impl Inventory {
         self.targets.keys().any(|name| matches!(self.action(name), Action::Follow(_)))
     }
 
-    /// Whether the cut-over of the source has begun. Release 0.3.0 has not stored the source of a promoted
-    /// topic, and the source may have deleted or hidden that topic by now.
+    /// Whether the cut-over of the source has begun. Release 0.3.0 has not stored the source of a
+    /// promoted topic, and the source may have deleted or hidden that topic by now.
     pub(crate) fn has_promoted(&self, scope: &Scope) -> bool {
         let is_copied =
             |(_, it): &(String, Action)| matches!(it, Action::Create | Action::Follow(_));

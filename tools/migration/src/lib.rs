@@ -3,8 +3,9 @@
 //! This package is internal to Thalweg: any release may change its API.
 //!
 //! [`plan`] has the decisions, and [`source`] the client for the source. A [`Copier`] drives them:
-//! `records` for the planners, and `rounds` for all that is polled. It is a client of both clusters.
-//! The facts that must outlast a copier are stored in the target. Never writes to the source, keeps a file, or prints.
+//! `records` for the planners, and `rounds` for all that is polled. It is a client of both
+//! clusters. The facts that must outlast a copier are stored in the target. Never writes to the
+//! source, keeps a file, or prints.
 
 mod audit;
 mod context;

@@ -227,8 +227,8 @@ impl Head {
     }
 }
 
-/// The warning if a mirror begins behind its source. No copier goes back for those records. Read the mirror's log start
-/// first, because it follows the source's.
+/// The warning if a mirror begins behind its source. No copier goes back for those records. Read
+/// the mirror's log start first, because it follows the source's.
 pub(crate) fn missing_beginning(mirror_start: Offset, source_start: Offset) -> Option<String> {
     (source_start < mirror_start).then(|| {
         format!(

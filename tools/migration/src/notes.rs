@@ -55,7 +55,8 @@ impl Notes {
         self.warn_once(text, text);
     }
 
-    /// Prints a finding, unless one about the same thing was printed before. The offsets in its message may change.
+    /// Prints a finding, unless one about the same thing was printed before. The offsets in its
+    /// message may change.
     pub(crate) fn warn_of(&self, finding: &Finding) {
         let Finding { subject, name, is_difference, message } = finding;
         match subject {

@@ -144,7 +144,8 @@ impl Choice {
         pairs.contains(&(true, true)) && !is_partial
     }
 
-    /// The changes at the start of a continuous copier. A copier that still runs stores its choice again.
+    /// The changes at the start of a continuous copier. A copier that still runs stores its choice
+    /// again.
     pub(crate) fn at_start<T>(
         &self,
         state: &MigrationState,
@@ -182,7 +183,8 @@ impl Scope {
         Self { own, stored: Vec::new(), promoting: Vec::new() }
     }
 
-    /// Unless `own` selects topics, the continuous copiers' choices do. Their settings apply in any case.
+    /// Unless `own` selects topics, the continuous copiers' choices do. Their settings apply in any
+    /// case.
     pub fn with_copiers(own: Choice, state: &MigrationState, source: &str) -> Self {
         Self { own, stored: state.of_source(source).into_values().collect(), promoting: Vec::new() }
     }

@@ -1,4 +1,5 @@
-//! The stored facts about promoted topics: their source, and the offsets at which the copied records end.
+//! The stored facts about promoted topics: their source, and the offsets at which the copied
+//! records end.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -99,7 +100,8 @@ impl PromotedTopic {
     }
 }
 
-/// Removes the entries of promoted topics that are deleted, so that copiers create their mirrors again.
+/// Removes the entries of promoted topics that are deleted, so that copiers create their mirrors
+/// again.
 pub async fn forget_promotions(admin: &Admin, names: &[String]) -> Result<(), Failure> {
     let mut state = MigrationState::read(admin).await?;
     let topics = admin.list_topics().await?;

@@ -1,7 +1,7 @@
 //! Appends the records that have reached the source after a promotion to the promoted topic.
 //!
-//! Each transaction has some records and the new end of the rescued records. So a rescue that is killed, repeated or
-//! run twice at once appends each record once.
+//! Each transaction has some records and the new end of the rescued records. So a rescue that is
+//! killed, repeated or run twice at once appends each record once.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -222,7 +222,8 @@ fn is_committed(header: &BatchHeader, markers: &Markers) -> bool {
     !(header.attributes.is_control() || header.attributes.is_transactional() && is_aborted)
 }
 
-/// Sends the batch's records in `offsets`, and returns their number. Without a transaction, only counts them.
+/// Sends the batch's records in `offsets`, and returns their number. Without a transaction, only
+/// counts them.
 async fn send(
     mut transaction: Option<&mut Transaction<'_>>,
     (topic, index): (&str, usize),

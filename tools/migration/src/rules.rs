@@ -19,7 +19,8 @@ use crate::source::{Described, Source, SourceError};
 /// The most users that a warning names.
 const NAMED_MAX: usize = 20;
 
-/// The entry of an ACL or a quota that the target has from the source. Its name identifies the rule.
+/// The entry of an ACL or a quota that the target has from the source. Its name identifies the
+/// rule.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct CopiedRule(pub(crate) bool);
 
@@ -34,7 +35,8 @@ pub(crate) fn acl_name(acl: &Acl) -> String {
     json!(["acl", user, host, resource, operation.number(), permission.number()]).to_string()
 }
 
-/// The topics of the source that this ACL opens, unless it is a right to write, which a cut-over revokes there.
+/// The topics of the source that this ACL opens, unless it is a right to write, which a cut-over
+/// revokes there.
 pub(crate) fn opened<'a>(
     acl: &'a Acl,
     actions: &'a [(String, Action)],
@@ -138,7 +140,8 @@ impl Rules {
         format!("{} and {}", values::count(acls, "ACL"), values::count(quotas, "quota"))
     }
 
-    /// The changes that add these rules to `other`. Denials come first, so that no moment allows more.
+    /// The changes that add these rules to `other`. Denials come first, so that no moment allows
+    /// more.
     pub(crate) fn additions(&self, other: &Self, replaces_quotas: bool) -> Vec<AccessChange> {
         let lacks = |acl: &&Acl| other.acls.as_ref().is_none_or(|acls| !acls.contains(acl));
         let mut acls: Vec<_> = self.acls.iter().flatten().filter(lacks).cloned().collect();

@@ -51,7 +51,8 @@ pub(crate) struct Settings {
     copied: BTreeMap<String, String>,
     /// The values that only the creation of the mirror sets.
     fixed: BTreeMap<String, String>,
-    /// The source's tiering, which needs a store. It is set once, because the disks of the clusters may differ.
+    /// The source's tiering, which needs a store. It is set once, because the disks of the clusters
+    /// may differ.
     tiering: BTreeMap<String, String>,
     /// The topic's own settings that are not copied, as `key=value`.
     left_out: Vec<String>,
@@ -110,8 +111,8 @@ impl Settings {
         differing.chain(&self.fixed).map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
-    /// Calls `create` with all settings, then without the tiering, and then with the essential settings, until the
-    /// target accepts them. Also returns the refusals.
+    /// Calls `create` with all settings, then without the tiering, and then with the essential
+    /// settings, until the target accepts them. Also returns the refusals.
     pub(crate) async fn try_creations<T, F: Future<Output = Result<T, AdminError>>>(
         &self,
         create: impl Fn(BTreeMap<String, String>) -> F,

@@ -6,8 +6,9 @@
 //!                               ^ the end at the promotion
 //! ```
 //!
-//! MirrorMaker appends the committed records in their order, and may repeat some. So each record is looked up in the
-//! source, behind its predecessor. A group continues behind the first copy of the last record that it has read.
+//! MirrorMaker appends the committed records in their order, and may repeat some. So each record is
+//! looked up in the source, behind its predecessor. A group continues behind the first copy of the
+//! last record that it has read.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -104,7 +105,8 @@ impl<'a> WayBack<'a> {
         Ok(Self { admin, source, wanted, inventory, read_bytes: AtomicU64::new(0) })
     }
 
-    /// The partitions of the wanted topics that are no mirrors. A topic that began here starts at 0.
+    /// The partitions of the wanted topics that are no mirrors. A topic that began here starts
+    /// at 0.
     pub async fn partitions(&self) -> Result<Vec<Returning>, Failure> {
         let mut partitions = Vec::new();
         for topic in self.admin.list_topics().await? {
@@ -135,7 +137,8 @@ impl<'a> WayBack<'a> {
         Ok(partitions)
     }
 
-    /// Fails if the source has records that the groups here have not got, and would skip there. Returns warnings.
+    /// Fails if the source has records that the groups here have not got, and would skip there.
+    /// Returns warnings.
     pub async fn check_start(&self, partitions: &[Returning]) -> Result<Vec<String>, Failure> {
         let mut warnings = Vec::new();
         for returning in partitions {
@@ -158,7 +161,8 @@ impl<'a> WayBack<'a> {
         Ok(warnings)
     }
 
-    /// Stores that these topics go back, so that nobody takes MirrorMaker's records for those of a forgotten producer.
+    /// Stores that these topics go back, so that nobody takes MirrorMaker's records for those of a
+    /// forgotten producer.
     pub async fn begin(&mut self, partitions: &[Returning]) -> Result<(), Failure> {
         for returning in partitions {
             if let Some(promoted) = self.inventory.promoted.get_mut(&returning.topic) {
@@ -230,14 +234,16 @@ impl<'a> WayBack<'a> {
         ))
     }
 
-    /// The number of keys whose last value since the promotion is not the source's, and of records without a key.
+    /// The number of keys whose last value since the promotion is not the source's, and of records
+    /// without a key.
     async fn differing_keys(
         &self,
         returning: &Returning,
         source_records: i64,
     ) -> Result<i64, Failure> {
         let mut ours = self.read_ours(returning, &mut Vec::new()).await?;
-        // For each key, the digest of its last record here, and whether the source ends with the same record.
+        // For each key, the digest of its last record here, and whether the source ends with the
+        // same record.
         let mut keys = HashMap::new();
         let mut without_key = 0;
         while let Some(record) = ours.next().await {
@@ -287,7 +293,8 @@ impl<'a> WayBack<'a> {
             .await?)
     }
 
-    /// The positions of a group, and warnings. Fails while the group runs, or the source lacks its records.
+    /// The positions of a group, and warnings. Fails while the group runs, or the source lacks its
+    /// records.
     pub async fn positions(&self, group: &str) -> Result<(Vec<Position>, Vec<String>), Failure> {
         let conflict = |text| Failure::new(FailureKind::Conflict, text);
         if !self.admin.describe_group(group).await?.members.is_empty() {

@@ -1,7 +1,8 @@
-//! Recognises failures whose cause may be a wrong advertised address: the user's address works, and the one that the
-//! cluster names does not.
+//! Recognises failures whose cause may be a wrong advertised address: the user's address works, and
+//! the one that the cluster names does not.
 //!
-//! Errors carry an address only as text, and not its source, so the connections of the whole process are watched here.
+//! Errors carry an address only as text, and not its source, so the connections of the whole
+//! process are watched here.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

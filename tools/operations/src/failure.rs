@@ -109,7 +109,8 @@ impl Failure {
     }
 }
 
-/// Only errors of standard output are converted this way; errors of files have messages with their names.
+/// Only errors of standard output are converted this way; errors of files have messages with their
+/// names.
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         match error.kind() {
@@ -156,8 +157,8 @@ pub fn reason(error: &CallError) -> String {
     }
 }
 
-/// Formats an error that a broker returned. Prefixes the operation unless the broker's message names the subject, which is
-/// the last word of `operation`.
+/// Formats an error that a broker returned. Prefixes the operation unless the broker's message
+/// names the subject, which is the last word of `operation`.
 fn refusal(operation: &str, message: &str, code: ErrorCode) -> Failure {
     let is_part = |char: char| char.is_alphanumeric() || matches!(char, '.' | '_' | '-');
     let subject = operation.rsplit(' ').next().unwrap_or_default();
@@ -181,7 +182,8 @@ pub fn undelivered(error: &SendError) -> String {
             "a record of {bytes} bytes is too large for topic {topic}; its max.message.bytes raises the limit, up to 64 MiB"
         );
     }
-    // The broker names the right on the cluster that Kafka has for this, but the usual one is that on a topic.
+    // The broker names the right on the cluster that Kafka has for this, but the usual one is that
+    // on a topic.
     if matches!(error, SendError::NoProducerId { .. })
         && error.code() == Some(ErrorCode::NotAuthorized)
     {
@@ -202,8 +204,9 @@ pub fn undelivered(error: &SendError) -> String {
     )
 }
 
-/// Adds advice if TLS has failed, if the login has failed or is missing, or if the message names an advertised address that
-/// cannot be reached. A broker runs at the user's address then, so the advice to start one is removed.
+/// Adds advice if TLS has failed, if the login has failed or is missing, or if the message names an
+/// advertised address that cannot be reached. A broker runs at the user's address then, so the
+/// advice to start one is removed.
 pub fn with_connection_hint(text: &str) -> String {
     let (text, hint) = match (remedy::split(text), advertised::hint(text)) {
         (Some((cause, hint)), _) => (cause, hint.to_owned()),

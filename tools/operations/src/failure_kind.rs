@@ -2,7 +2,8 @@
 
 use thalweg_client::{CallError, ErrorCode};
 
-/// The cause of a [`Failure`](crate::Failure). It determines the status, the name and the advice to retry in the HTTP API.
+/// The cause of a [`Failure`](crate::Failure). It determines the status, the name and the advice to
+/// retry in the HTTP API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureKind {
     /// The request is wrong.

@@ -2,8 +2,8 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! An operation takes a client and returns data or a [`Failure`]. It prints nothing, and has only the rights of the
-//! client's user.
+//! An operation takes a client and returns data or a [`Failure`]. It prints nothing, and has only
+//! the rights of the client's user.
 
 pub mod access;
 pub mod advertised;

@@ -1,21 +1,24 @@
 //! The options that fix a failure of TLS or the login.
 //!
-//! The client library ends such a message with a remedy in terms of its builder. The message reaches the user inside many
-//! kinds of errors, some of which carry it only as text, so the remedy is replaced in the finished text.
+//! The client library ends such a message with a remedy in terms of its builder. The message
+//! reaches the user inside many kinds of errors, some of which carry it only as text, so the remedy
+//! is replaced in the finished text.
 
 use thalweg_client::{ErrorCode, SecurityProblem};
 
 /// The remedy for a missing login.
 pub(crate) const LOG_IN: &str = "add --user NAME or --token-file FILE; a context stores them, but --broker and THALWEG_BROKER bypass contexts";
 
-/// The text without the library's remedy, and the remedy for the command line. `None` if the text has no remedy.
+/// The text without the library's remedy, and the remedy for the command line. `None` if the text
+/// has no remedy.
 pub(crate) fn split(text: &str) -> Option<(String, &'static str)> {
     let problem = SecurityProblem::ALL.iter().find(|problem| text.contains(problem.remedy()))?;
     let cause = text.replace(&format!("; {}", problem.remedy()), "");
     Some((cause.replace(&format!(" ({})", ErrorCode::AuthenticationFailed), ""), option(*problem)))
 }
 
-/// The text with a remedy for a caller of the HTTP API or the console instead of the library's remedy.
+/// The text with a remedy for a caller of the HTTP API or the console instead of the library's
+/// remedy.
 pub(crate) fn for_http(text: String) -> String {
     let Some(&problem) =
         SecurityProblem::ALL.iter().find(|problem| text.contains(problem.remedy()))

@@ -1,4 +1,5 @@
-//! Converts times between RFC 3339 and the format of records, which is milliseconds since 1970 (UTC).
+//! Converts times between RFC 3339 and the format of records, which is milliseconds since 1970
+//! (UTC).
 
 use serde_json::Value;
 use thalweg_protocol::TimestampMs;
@@ -10,8 +11,9 @@ const MONTHS: [&str; 12] =
 
 const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
-/// Parses `2018-02-01T12:30:00Z`, with an optional fraction and UTC offset, and the forms of other logs. Without a time of day
-/// it means midnight; without an offset, UTC. `None` if the text is not such a time.
+/// Parses `2018-02-01T12:30:00Z`, with an optional fraction and UTC offset, and the forms of other
+/// logs. Without a time of day it means midnight; without an offset, UTC. `None` if the text is not
+/// such a time.
 pub fn parse(text: &str) -> Option<TimestampMs> {
     let text = without_zone_name(text.trim());
     let rewritten = in_24_hours(text);
@@ -31,7 +33,8 @@ pub(crate) fn parse_parameter(text: &str) -> Option<TimestampMs> {
     })
 }
 
-/// Rewrites a time with AM or PM, as the command `date` prints it in some countries: `05:30:00 PM` becomes `17:30:00`.
+/// Rewrites a time with AM or PM, as the command `date` prints it in some countries: `05:30:00 PM`
+/// becomes `17:30:00`.
 fn in_24_hours(text: &str) -> Option<String> {
     let upper = text.to_ascii_uppercase();
     let (at, noon) = match upper.find("PM") {
@@ -45,7 +48,8 @@ fn in_24_hours(text: &str) -> Option<String> {
     Some(format!("{date}{:02}:{rest}{after}", hours % 12 + noon))
 }
 
-/// Removes the name of a zone behind its offset: `+0100 CET` of Go, `+01:00[Europe/Berlin]` of Java, `+0100 (CET)` of mail.
+/// Removes the name of a zone behind its offset: `+0100 CET` of Go, `+01:00[Europe/Berlin]` of
+/// Java, `+0100 (CET)` of mail.
 fn without_zone_name(text: &str) -> &str {
     let before_name = || {
         let (time, name) = text.split_at(text.find(['[', '(']).or_else(|| text.rfind(' '))?);
@@ -76,8 +80,9 @@ fn compact(text: &str) -> Option<String> {
     Some(format!("{year}-{month}-{day}T{hours}:{minutes}{seconds}{rest}"))
 }
 
-/// Rewrites dates with the month's name, such as `Thu, 01 Feb 2018 12:30:00 GMT` of mail and HTTP, `Thu Feb  1 12:30:00 UTC
-/// 2018` of the command `date`, and `01/Feb/2018:12:30:00 +0000` of web servers.
+/// Rewrites dates with the month's name, such as `Thu, 01 Feb 2018 12:30:00 GMT` of mail and HTTP,
+/// `Thu Feb  1 12:30:00 UTC 2018` of the command `date`, and `01/Feb/2018:12:30:00 +0000` of web
+/// servers.
 fn with_month_name(text: &str) -> Option<String> {
     let [mut year, mut month, mut day, mut clock, mut offset] = [const { None }; 5];
     for part in text.split([' ', ',', '/']).filter(|part| !part.is_empty()) {
@@ -131,10 +136,10 @@ fn parse_rfc3339(text: &str) -> Option<TimestampMs> {
     Some(TimestampMs::new(ms))
 }
 
-/// Parses a number of milliseconds since 1970. Logs often contain other units, so a number that would be in the first weeks
-/// of 1970 or far in the future is read as seconds (with an optional fraction), microseconds or nanoseconds, and `20180201`
-/// as a day. Other small numbers are rejected, such as the day numbers of spreadsheets: hardly any record is from 1 January
-/// 1970.
+/// Parses a number of milliseconds since 1970. Logs often contain other units, so a number that
+/// would be in the first weeks of 1970 or far in the future is read as seconds (with an optional
+/// fraction), microseconds or nanoseconds, and `20180201` as a day. Other small numbers are
+/// rejected, such as the day numbers of spreadsheets: hardly any record is from 1 January 1970.
 pub fn parse_number(text: &str) -> Option<TimestampMs> {
     if let Some(before_1970) = text.strip_prefix('-') {
         let ms = parse_number(before_1970)?.get();
@@ -206,7 +211,8 @@ fn date_to_days(text: &str) -> Option<i64> {
     (days_to_date(days) == (year, month, day)).then_some(days)
 }
 
-/// The number of days since 1970 in the Gregorian calendar. Years start in March here, so that the leap day is the last one.
+/// The number of days since 1970 in the Gregorian calendar. Years start in March here, so that the
+/// leap day is the last one.
 fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
     let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));

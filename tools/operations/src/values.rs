@@ -17,7 +17,8 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     Ok(millis.duration())
 }
 
-/// Parses an age. Like [`duration`], but a number that probably means whole hours in seconds needs a unit.
+/// Parses an age. Like [`duration`], but a number that probably means whole hours in seconds needs
+/// a unit.
 pub fn past(text: &str) -> Result<Duration, String> {
     match LikelySeconds::find("ms", text) {
         Some(_) => {
@@ -43,7 +44,8 @@ pub fn exact(bytes: Option<&[u8]>) -> Option<String> {
     bytes.filter(|bytes| str::from_utf8(bytes).is_err()).map(|bytes| STANDARD.encode(bytes))
 }
 
-/// Whether a character commands a terminal, ends a line, reorders the text around it, or cannot be seen.
+/// Whether a character commands a terminal, ends a line, reorders the text around it, or cannot be
+/// seen.
 pub fn is_invisible(character: char) -> bool {
     character.is_control()
         || matches!(
@@ -52,7 +54,8 @@ pub fn is_invisible(character: char) -> bool {
         )
 }
 
-/// Escapes the [invisible](is_invisible) characters in a client's text, so that it cannot command a terminal or forge a line.
+/// Escapes the [invisible](is_invisible) characters in a client's text, so that it cannot command a
+/// terminal or forge a line.
 pub fn printable(text: &str) -> String {
     let mut printable = String::with_capacity(text.len());
     for char in text.chars() {
@@ -158,7 +161,8 @@ pub fn age(age: Duration) -> String {
     }
 }
 
-/// Names partitions as `events:0, events:1`. Of a long list, the first ones are named and the others counted.
+/// Names partitions as `events:0, events:1`. Of a long list, the first ones are named and the
+/// others counted.
 pub fn partitions<'a>(all: impl IntoIterator<Item = (&'a str, i32)>) -> String {
     names(all.into_iter().map(|(topic, index)| format!("{topic}:{index}")))
 }

@@ -1,8 +1,9 @@
-//! The parts of messages that name options of the command line, and their forms for the HTTP API and the console.
+//! The parts of messages that name options of the command line, and their forms for the HTTP API
+//! and the console.
 //!
-//! Parsers and operations return plain text, so a phrase is replaced in the finished message. Only whole phrases are replaced,
-//! because a name in a message may look like an option. Hints that name a whole command stay on the console's pages, and become
-//! requests in the errors of the API.
+//! Parsers and operations return plain text, so a phrase is replaced in the finished message. Only
+//! whole phrases are replaced, because a name in a message may look like an option. Hints that name
+//! a whole command stay on the console's pages, and become requests in the errors of the API.
 
 use crate::remedy;
 
@@ -68,7 +69,8 @@ pub fn for_http(message: String) -> String {
         .fold(remedy::for_http(message), |message, (phrase, form)| message.replace(phrase, form))
 }
 
-/// The message with requests of the API instead of commands. A command stays if the API cannot do the same.
+/// The message with requests of the API instead of commands. A command stays if the API cannot do
+/// the same.
 pub fn with_requests(message: &str) -> String {
     let parts = message.split('`').map(|part| request(part).unwrap_or_else(|| part.to_owned()));
     parts.collect::<Vec<_>>().join("`")

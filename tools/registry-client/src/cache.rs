@@ -30,13 +30,15 @@ pub(crate) struct Named {
     pub(crate) owner: Option<(Arc<str>, Part)>,
 }
 
-/// The keys that share a limit of wrong guesses, so that integer keys do not use up the guesses of other keys.
+/// The keys that share a limit of wrong guesses, so that integer keys do not use up the guesses of
+/// other keys.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct KeyKind {
     /// The topic, if the caller knows it.
     pub(crate) topic: Option<Arc<str>>,
     pub(crate) value_schema: Option<SchemaId>,
-    /// The logarithm of the id. The ids in integers are mostly far from those that a registry has assigned.
+    /// The logarithm of the id. The ids in integers are mostly far from those that a registry has
+    /// assigned.
     pub(crate) magnitude: u32,
 }
 

@@ -32,7 +32,8 @@ use crate::remote::{OptionsError, RegistryOptions};
 /// The longest wait for a schema with all its references.
 const FETCH_MAX: Duration = Duration::from_secs(10);
 
-/// The most requests within the lifetime of a failure for keys of one kind that turn out to have no schema.
+/// The most requests within the lifetime of a failure for keys of one kind that turn out to have no
+/// schema.
 const WRONG_GUESSES_MAX: usize = 3;
 
 /// The same for a search, which is incomplete if it leaves a key untried.
@@ -120,8 +121,8 @@ impl Decoder {
 
     /// Uses the cluster's registry, with the rights of this client.
     ///
-    /// Nobody has said that the records use this registry. So bytes whose schema it lacks are no error, but count as bytes
-    /// without a schema.
+    /// Nobody has said that the records use this registry. So bytes whose schema it lacks are no
+    /// error, but count as bytes without a schema.
     pub fn of_cluster(admin: Admin) -> Self {
         Self::of(Registry::of_cluster(admin))
     }
@@ -132,20 +133,23 @@ impl Decoder {
         Self { shared: Some(Arc::new(shared)), ..Self::default() }
     }
 
-    /// Lets [`Self::record`] skip the other parts, which then cause no request to the registry, and no error.
+    /// Lets [`Self::record`] skip the other parts, which then cause no request to the registry, and
+    /// no error.
     #[must_use]
     pub fn only(self, parts: Parts) -> Self {
         Self { parts, ..self }
     }
 
-    /// A clone for the records of one topic, whose keys do not suffer from the integer keys of other topics. In the cluster's
-    /// registry, the subjects of the topic decide the context of an id.
+    /// A clone for the records of one topic, whose keys do not suffer from the integer keys of
+    /// other topics. In the cluster's registry, the subjects of the topic decide the context of an
+    /// id.
     #[must_use]
     pub fn for_topic(&self, topic: &str) -> Self {
         Self { topic: Some(topic.into()), ..self.clone() }
     }
 
-    /// The same for a search. It tries more keys, and reports the others as [`DecodeError::NotTried`].
+    /// The same for a search. It tries more keys, and reports the others as
+    /// [`DecodeError::NotTried`].
     #[must_use]
     pub fn for_search(&self, topic: &str) -> Self {
         Self { is_search: true, ..self.for_topic(topic) }
@@ -161,7 +165,8 @@ impl Decoder {
         self.shared.as_ref().is_some_and(|it| it.registry.is_of_cluster())
     }
 
-    /// Decodes the key and the value of a record. As in Confluent's clients, a schema in a header takes precedence.
+    /// Decodes the key and the value of a record. As in Confluent's clients, a schema in a header
+    /// takes precedence.
     pub async fn record(
         &self,
         key: Option<&[u8]>,

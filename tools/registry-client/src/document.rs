@@ -88,7 +88,8 @@ impl Reference {
 }
 
 impl Version {
-    /// Whether the registry has answered from another context, because the subject itself has no such version.
+    /// Whether the registry has answered from another context, because the subject itself has no
+    /// such version.
     pub fn is_substitute_for(&self, subject: &str) -> bool {
         self.subject != subject && split_context(&self.subject).1 == subject
     }
@@ -103,7 +104,8 @@ impl VersionName {
         Self { subject: subject.to_owned(), version: version.into() }
     }
 
-    /// The version that this name means in a schema of the subject `referrer`, whose context applies unless the name has its own.
+    /// The version that this name means in a schema of the subject `referrer`, whose context
+    /// applies unless the name has its own.
     #[must_use]
     pub fn seen_from(&self, referrer: &str) -> Self {
         if self.subject.starts_with(":.") {

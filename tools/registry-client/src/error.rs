@@ -36,7 +36,8 @@ impl RegistryError {
         }
     }
 
-    /// For a read: whether the cluster is too old for a registry, or its `_schemas` belongs to another registry.
+    /// For a read: whether the cluster is too old for a registry, or its `_schemas` belongs to
+    /// another registry.
     pub(crate) fn shows_no_registry(&self) -> bool {
         match self {
             Self::Refused { code, .. } => *code == Some(NOT_PERMITTED),
@@ -59,7 +60,8 @@ pub enum DecodeError {
     Missing {
         schema: SchemaKey,
         cause: String,
-        /// Whether the reader lacks a right, or has not reached a registry. The schema may then exist.
+        /// Whether the reader lacks a right, or has not reached a registry. The schema may then
+        /// exist.
         concerns_setup: bool,
     },
     /// Only for a search. The producer may use another registry.

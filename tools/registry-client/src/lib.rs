@@ -1,10 +1,12 @@
-//! Calls schema registries, and turns Avro, Protobuf and JSON Schema records into JSON with their schemas.
+//! Calls schema registries, and turns Avro, Protobuf and JSON Schema records into JSON with their
+//! schemas.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! A [`Registry`] is the cluster's own, or another registry, which is only read. [`Decoder`] finds the
-//! schema that a key or value names, takes it from its `cache` or from the registry, and lets
-//! `thalweg_schema_formats` decode the payload. A value that cannot be decoded is a result like any other.
+//! A [`Registry`] is the cluster's own, or another registry, which is only read. [`Decoder`] finds
+//! the schema that a key or value names, takes it from its `cache` or from the registry, and lets
+//! `thalweg_schema_formats` decode the payload. A value that cannot be decoded is a result like any
+//! other.
 
 mod cache;
 mod decoder;

@@ -1,4 +1,5 @@
-//! Calls the REST API of a registry: the cluster's own through a client, or another registry over HTTP.
+//! Calls the REST API of a registry: the cluster's own through a client, or another registry over
+//! HTTP.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
@@ -117,7 +118,8 @@ impl Registry {
         })
     }
 
-    /// False if this is the cluster's registry, and it is known to have no schema that the client may read.
+    /// False if this is the cluster's registry, and it is known to have no schema that the client
+    /// may read.
     pub async fn may_have_schemas(&self) -> bool {
         if !self.is_of_cluster() {
             return true;
@@ -130,7 +132,8 @@ impl Registry {
         }
     }
 
-    /// The schema that a key or value of a topic names, and the context of its references, as the prefix of its subjects.
+    /// The schema that a key or value of a topic names, and the context of its references, as the
+    /// prefix of its subjects.
     pub(crate) async fn document(
         &self,
         schema: SchemaKey,
@@ -157,7 +160,8 @@ impl Registry {
         Ok((context, document))
     }
 
-    /// The context of a schema that a record of `topic` names, as the prefix of its subjects, and its id there.
+    /// The context of a schema that a record of `topic` names, as the prefix of its subjects, and
+    /// its id there.
     pub async fn locate(
         &self,
         schema: SchemaKey,
@@ -174,7 +178,8 @@ impl Registry {
         }
     }
 
-    /// The first context in which a subject of the topic has the id. The default context comes first, and is the last resort.
+    /// The first context in which a subject of the topic has the id. The default context comes
+    /// first, and is the last resort.
     async fn context_of(&self, id: SchemaId, topic: &str) -> Result<String, RegistryError> {
         let is_of_topic = |subject: &&String| {
             matches!(split_context(subject).1.strip_prefix(topic), Some("-key" | "-value"))

@@ -54,7 +54,8 @@ pub(crate) struct AclArgs {
     /// The user, or '*' for every user
     #[arg(value_name = "USER", value_parser = access::user_name)]
     name: String,
-    /// Operations, separated by commas: all, read, write, create, delete, alter, describe, describe-configs, alter-configs
+    /// Operations, separated by commas: all, read, write, create, delete, alter, describe,
+    /// describe-configs, alter-configs
     #[arg(required = true, value_name = "OPERATION", value_delimiter = ',', value_parser = access::operation)]
     operations: Vec<Operation>,
     #[command(flatten)]

@@ -19,7 +19,8 @@ pub(super) struct PasswordArgs {
     /// A file with the new password (default: generate one, and print it once)
     #[arg(long, value_name = "FILE")]
     new_password_file: Option<PathBuf>,
-    /// Write the password and ready settings for Java and librdkafka into this folder, instead of printing them
+    /// Write the password and ready settings for Java and librdkafka into this folder, instead of
+    /// printing them
     #[arg(long, value_name = "FOLDER")]
     settings_dir: Option<PathBuf>,
 }
@@ -44,8 +45,9 @@ impl PasswordArgs {
         }
     }
 
-    /// Prints or writes the password that the brokers have accepted, with the settings of the connection in use. A generated
-    /// password is printed unless it is in a file, so that a failed write does not lose it.
+    /// Prints or writes the password that the brokers have accepted, with the settings of the
+    /// connection in use. A generated password is printed unless it is in a file, so that a failed
+    /// write does not lose it.
     pub(super) fn hand_over(
         &self,
         console: &mut Console,

@@ -11,7 +11,8 @@ const HEADING: &str = "Roles";
 /// The roles on the command line.
 #[derive(Clone, Debug, Args)]
 pub(super) struct RoleOptions {
-    /// Write to a topic, and create it; 'payments.*' stands for all with this prefix and '*' for all, without the right to create
+    /// Write to a topic, and create it; 'payments.*' stands for all with this prefix and '*' for
+    /// all, without the right to create
     #[arg(long, value_name = "TOPIC", value_parser = topic_pattern, help_heading = HEADING, add = ArgValueCandidates::new(complete::topics))]
     write: Vec<String>,
     /// Read a topic, in the groups NAME and NAME.* or those of --group

@@ -1,11 +1,13 @@
-//! A backup below a URL. A store has no locks and cannot append, so conditional writes exclude other runs, and each line of the
-//! journal is an object.
+//! A backup below a URL. A store has no locks and cannot append, so conditional writes exclude
+//! other runs, and each line of the journal is an object.
 //!
-//! 1. A run *claims* the next number: it adds that number to the manifest's file, if the file is still the version that it read.
+//! 1. A run *claims* the next number: it adds that number to the manifest's file, if the file is
+//!    still the version that it read.
 //! 2. It writes only files with its number. It stops as soon as it finds a later claim.
-//! 3. It stores its manifest, if the file still has its claim. So of two runs that overlap, only the later run commits.
-//! 4. Only then it removes files, and never those of later runs. A later run begins with this manifest, and so needs no other
-//!    file of earlier runs, however late the removal is.
+//! 3. It stores its manifest, if the file still has its claim. So of two runs that overlap, only
+//!    the later run commits.
+//! 4. Only then it removes files, and never those of later runs. A later run begins with this
+//!    manifest, and so needs no other file of earlier runs, however late the removal is.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -71,7 +73,8 @@ struct NewObject<'a> {
 }
 
 impl Bucket {
-    /// Opens a backup for another run, or begins a backup below an empty prefix. Writes nothing yet.
+    /// Opens a backup for another run, or begins a backup below an empty prefix. Writes nothing
+    /// yet.
     pub(super) fn open_to_write(
         url: &str,
         backend: Backend,
@@ -144,7 +147,8 @@ impl Bucket {
             Err(error) if error.cause == Cause::Conflict => {}
             stored => return stored.map(drop).map_err(failure),
         }
-        // The copy of the partition has begun again. The file may change only if no later run can have found it in the journal.
+        // The copy of the partition has begun again. The file may change only if no later run can
+        // have found it in the journal.
         self.requests.all([self.requests.store.delete(&journal_key(name))])?;
         self.check_claim()?;
         self.requests.put(name, bytes, Condition::Always).map(drop).map_err(failure)

@@ -11,7 +11,8 @@ use crate::console::Console;
 /// The subcommands of `thalweg backup`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
-    /// Copy topics, offsets of groups, settings, users, ACLs and quotas from a running cluster into a folder or a bucket, or update that backup
+    /// Copy topics, offsets of groups, settings, users, ACLs and quotas from a running cluster into
+    /// a folder or a bucket, or update that backup
     Create(CreateArgs),
     /// Read a whole backup, and compare its checksums; the exit code is 1 if it is damaged
     Verify(VerifyArgs),

@@ -9,11 +9,12 @@
 //!
 //! With `--without-remote`, the local start of a tiered partition takes the place of its log start.
 //!
-//! The complete files of unfinished runs count, too, if they continue the kept files and the log still has their records.
+//! The complete files of unfinished runs count, too, if they continue the kept files and the log
+//! still has their records.
 //!
-//! Compaction removes a record because of a later record. So a copy that meets compacted batches continues up to the high
-//! watermark of that moment: otherwise it could lack a key altogether, or the marker that commits its later record.
-//! It keeps nothing of a former run, because a tombstone
+//! Compaction removes a record because of a later record. So a copy that meets compacted batches
+//! continues up to the high watermark of that moment: otherwise it could lack a key altogether, or
+//! the marker that commits its later record. It keeps nothing of a former run, because a tombstone
 //! for those records may have expired since.
 //!
 //! A range that `--skip-damaged` leaves out may have held markers. So after a restore,
@@ -192,7 +193,8 @@ impl Run<'_> {
         Ok(Some(kept))
     }
 
-    /// Merges the last files of `kept`, if they are small. `None` if a file is missing, or is found to be damaged.
+    /// Merges the last files of `kept`, if they are small. `None` if a file is missing, or is found
+    /// to be damaged.
     fn merged(
         &self,
         source: &Source<'_>,
@@ -233,7 +235,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Whether a copied batch, which has this epoch and ends at `end`, may have been truncated in the log.
+    /// Whether a copied batch, which has this epoch and ends at `end`, may have been truncated in
+    /// the log.
     fn has_diverged(
         &self,
         source: &Source<'_>,
@@ -246,7 +249,8 @@ impl Run<'_> {
             return Ok(false);
         }
         if source.topic.is_tiered() {
-            // The leader knows no epochs below its local start, but the batches in the store have them.
+            // The leader knows no epochs below its local start, but the batches in the store have
+            // them.
             return self.lacks_epoch(source, epoch, end - 1..log_end);
         }
         let (topic, partition) = (source.topic.name.as_str(), source.described.partition);
@@ -254,8 +258,9 @@ impl Run<'_> {
         Ok(found.is_none_or(|found| found.epoch != epoch || found.end.get() < end))
     }
 
-    /// Whether the first intact batch among `offsets` is missing, or has another epoch. One leader writes all records of an
-    /// epoch, so a later batch of the same epoch vouches for a damaged batch.
+    /// Whether the first intact batch among `offsets` is missing, or has another epoch. One leader
+    /// writes all records of an epoch, so a later batch of the same epoch vouches for a damaged
+    /// batch.
     fn lacks_epoch(
         &self,
         source: &Source<'_>,
@@ -286,7 +291,8 @@ impl Run<'_> {
         mut end: i64,
     ) -> Result<Result<Partition, Restart>, Failure> {
         let (at, has_earlier_files) = (source.at(), !copy.segments.is_empty());
-        // The next run copies compacted and lost records again: tombstones may have expired, and damage may be repaired.
+        // The next run copies compacted and lost records again: tombstones may have expired, and
+        // damage may be repaired.
         let mut is_resumable = !source.topic.config().cleanup_policy.compacts();
         let mut open: Option<SegmentWriter<'_>> = None;
         let (started, mut next, mut is_compacted) = (Started::now(), None, false);
@@ -380,7 +386,8 @@ impl Run<'_> {
     }
 }
 
-/// Fails if a check says nothing about its file, so that an outage of the store does not cause a new copy of everything.
+/// Fails if a check says nothing about its file, so that an outage of the store does not cause a
+/// new copy of everything.
 fn is_usable(checked: Result<(), FileError>) -> Result<bool, Failure> {
     Ok(checked.err().map(FileError::damage).transpose()?.is_none())
 }

@@ -38,16 +38,19 @@ const WITHOUT_REMOTE_WARNING: &str = "warning: the older records of tiered topic
 )]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct CreateArgs {
-    /// Back up only this topic and the cluster's schemas; repeat the option for several (default: all topics)
+    /// Back up only this topic and the cluster's schemas; repeat the option for several (default:
+    /// all topics)
     #[arg(long = "topic", value_name = "NAME", add = ArgValueCandidates::new(complete::topics))]
     topics: Vec<TopicName>,
     /// Leave out users, ACLs and quotas, which only `admin` and the super users may copy
     #[arg(long)]
     without_users: bool,
-    /// Leave out the records of tiered topics that are only in their store; a restore then needs that store
+    /// Leave out the records of tiered topics that are only in their store; a restore then needs
+    /// that store
     #[arg(long)]
     without_remote: bool,
-    /// Let the backup lose topics, groups, settings and users that this run does not copy, and records that the cluster has lost
+    /// Let the backup lose topics, groups, settings and users that this run does not copy, and
+    /// records that the cluster has lost
     #[arg(long)]
     prune: bool,
     /// Go on after records that are damaged in the cluster, and mark them as lost
@@ -84,7 +87,8 @@ impl CreateArgs {
             }
         }
 
-        // After the groups were read: a transaction whose offsets are in the backup is decided by now.
+        // After the groups were read: a transaction whose offsets are in the backup is decided by
+        // now.
         unfinished_commits.extend(runtime.block_on(await_markers(&admin, self.connect.timeout))?);
         warn(unfinished_commits, &inventory, console);
 
@@ -129,7 +133,8 @@ impl CreateArgs {
         summary.print(&format!("copied {} to {folder}", size(progress.bytes())), console)
     }
 
-    /// Copies `_schemas` after all other topics. Returns the partitions in the order of the inventory.
+    /// Copies `_schemas` after all other topics. Returns the partitions in the order of the
+    /// inventory.
     fn copy_all(
         &self,
         run: &Run<'_>,
@@ -200,7 +205,8 @@ fn unfinished(cause: Failure, kept_bytes: u64) -> Failure {
     ))
 }
 
-/// Refuses a run that would remove topics, partitions, groups, settings or users from the backup. After a mistake in the cluster, it may be their only copy.
+/// Refuses a run that would remove topics, partitions, groups, settings or users from the backup.
+/// After a mistake in the cluster, it may be their only copy.
 fn check_complete(
     former: &Manifest,
     inventory: &Inventory,

@@ -1,7 +1,8 @@
 //! Waits for the markers of commits that are decided.
 //!
-//! A commit is acknowledged before its markers are written, and a restore aborts every transaction without a marker. Without
-//! this wait a backup could lack an acknowledged commit, or have only its offsets or only its records.
+//! A commit is acknowledged before its markers are written, and a restore aborts every transaction
+//! without a marker. Without this wait a backup could lack an acknowledged commit, or have only its
+//! offsets or only its records.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,11 +13,12 @@ use thalweg_operations::failure::Failure;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Identifies a transaction: its transactional id and its start. The epoch changes if the producer restarts meanwhile.
+/// Identifies a transaction: its transactional id and its start. The epoch changes if the producer
+/// restarts meanwhile.
 type Commit = (String, Option<TimestampMs>);
 
-/// Waits until the commits that are decided now have their markers. Returns the transactional ids of those that still lack
-/// some after `timeout`.
+/// Waits until the commits that are decided now have their markers. Returns the transactional ids
+/// of those that still lack some after `timeout`.
 pub(super) async fn await_markers(
     admin: &Admin,
     timeout: Duration,

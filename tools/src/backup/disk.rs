@@ -1,6 +1,7 @@
 //! A backup in a folder on a disk. A lock excludes other runs, and the journal is one file.
 //!
-//! Only the owner can read the files: they hold records without their ACLs, and the keys of passwords.
+//! Only the owner can read the files: they hold records without their ACLs, and the keys of
+//! passwords.
 
 use std::collections::HashSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
@@ -222,7 +223,8 @@ fn check_lock(folder: &Path, locked: Result<(), TryLockError>) -> Result<(), Fai
     })
 }
 
-/// Removes all files below `folder` that are not used, and the folders that become empty. Leaves links below `folder` alone.
+/// Removes all files below `folder` that are not used, and the folders that become empty. Leaves
+/// links below `folder` alone.
 fn remove_except(folder: &Path, used: &HashSet<PathBuf>) -> Result<(), Failure> {
     for path in entries(folder)?.into_iter().filter(|path| !used.contains(path)) {
         if path.symlink_metadata().is_ok_and(|it| it.is_dir()) {

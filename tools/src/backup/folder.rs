@@ -7,7 +7,8 @@
 //!     run-000002/access
 //! ```
 //!
-//! Each run writes only into a folder of its own, so an interrupted run leaves the former backup intact.
+//! Each run writes only into a folder of its own, so an interrupted run leaves the former backup
+//! intact.
 
 use std::collections::HashSet;
 use std::fmt;

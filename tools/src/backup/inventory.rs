@@ -1,4 +1,5 @@
-//! Asks a cluster for everything that a backup holds besides records: groups, topics, settings, users, ACLs and quotas.
+//! Asks a cluster for everything that a backup holds besides records: groups, topics, settings,
+//! users, ACLs and quotas.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +30,8 @@ type Exported = BTreeMap<(TopicId, PartitionIndex), QueueEntries>;
 pub(super) struct Inventory {
     /// Each topic, still without partitions, and its description.
     pub(super) topics: Vec<(Topic, DescribedTopic)>,
-    /// The size of each tiered partition with its records in the store, where its leader knows that size.
+    /// The size of each tiered partition with its records in the store, where its leader knows that
+    /// size.
     pub(super) tiered_bytes: BTreeMap<(TopicId, PartitionIndex), u64>,
     pub(super) groups: Vec<Group>,
     /// The queues of which the backup lacks entries, so that a restore repeats finished jobs.
@@ -41,7 +43,8 @@ pub(super) struct Inventory {
 impl Inventory {
     /// Covers the topics with these names, or all topics if there are no names.
     ///
-    /// The groups come before the topics and their records, so that no offset lies beyond the records of the backup.
+    /// The groups come before the topics and their records, so that no offset lies beyond the
+    /// records of the backup.
     pub(super) async fn take(admin: &Admin, names: &[TopicName]) -> Result<Self, Failure> {
         let described = describe_groups(admin).await?;
         let mut exports = export_queues(admin, &described).await?;
@@ -82,7 +85,8 @@ impl Inventory {
         })
     }
 
-    /// Puts `_schemas` last, and adds it if the cluster's registry uses it. Returns false if this user may not copy it.
+    /// Puts `_schemas` last, and adds it if the cluster's registry uses it. Returns false if this
+    /// user may not copy it.
     pub(super) async fn add_schemas(&mut self, admin: &Admin) -> Result<bool, Failure> {
         self.topics.sort_by_key(|(_, described)| described.name == SCHEMAS_TOPIC);
         if self.topics.last().is_none_or(|(_, described)| described.name != SCHEMAS_TOPIC) {
@@ -111,7 +115,8 @@ impl Inventory {
         missing.into_iter().map(str::to_owned).collect()
     }
 
-    /// Those of the `former` groups that are missing because this user may not see them. The others were deleted, or have expired.
+    /// Those of the `former` groups that are missing because this user may not see them. The others
+    /// were deleted, or have expired.
     pub(super) async fn hidden_groups(
         &self,
         admin: &Admin,
@@ -144,7 +149,8 @@ pub(super) async fn export_access(admin: &Admin) -> Result<Option<ExportedAccess
     decoded.transpose().map_err(|error| Failure::failed(error.to_string()))
 }
 
-/// Leaves out the throttles of Kafka's tools, which belong to moves that a restored cluster does not continue.
+/// Leaves out the throttles of Kafka's tools, which belong to moves that a restored cluster does
+/// not continue.
 async fn describe_settings(admin: &Admin) -> Result<Option<BTreeMap<String, String>>, Failure> {
     let mut settings = match admin.cluster_settings().await {
         Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => return Ok(None),
@@ -207,7 +213,8 @@ fn start_of(queue: &DescribedGroup, at: &QueuePartition) -> Offset {
     offset.map_or(Offset::NONE, |it| it.committed)
 }
 
-/// Fails without the settings, because the restored queue would lose its key order and its dead letters.
+/// Fails without the settings, because the restored queue would lose its key order and its dead
+/// letters.
 async fn describe_queue(admin: &Admin, name: &str) -> Result<Queue, Failure> {
     let settings = match admin.group_settings(name).await {
         Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => {
@@ -295,7 +302,8 @@ fn offsets(
         let Some(name) = topics.get(&of_topic.topic) else { continue };
         let committed = of_topic.partitions.into_iter().filter(|it| it.committed >= Offset::ZERO);
         for commit in committed {
-            // A queue may have advanced since its description, and its entries begin at the later offset.
+            // A queue may have advanced since its description, and its entries begin at the later
+            // offset.
             let export = exported.get(&(of_topic.topic, commit.partition));
             let export = export.filter(|export| export.entries.is_some());
             let offset = export.map_or(commit.committed, |export| export.start);

@@ -1,7 +1,8 @@
 //! The files that unfinished runs have completed, so that the next run need not copy them again.
 //!
-//! Each line of the journal is an entry in JSON, written after its file was synced. The journal is no
-//! part of the backup: a lost or damaged line costs only time, because a run checks each file and entry before it uses them.
+//! Each line of the journal is an entry in JSON, written after its file was synced. The journal is
+//! no part of the backup: a lost or damaged line costs only time, because a run checks each file
+//! and entry before it uses them.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -86,8 +87,8 @@ impl<'a> Journal<'a> {
         Ok(())
     }
 
-    /// Ends a failed run. Gives up the files that the next run cannot use, because the disk may be full. Returns the size of the
-    /// others.
+    /// Ends a failed run. Gives up the files that the next run cannot use, because the disk may be
+    /// full. Returns the size of the others.
     pub(super) fn abandon(&self) -> u64 {
         let mut entries: Vec<Entry> = self.earlier.values().flatten().copied().collect();
         entries.append(&mut self.added.locked());

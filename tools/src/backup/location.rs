@@ -70,7 +70,8 @@ impl Location {
         }
     }
 
-    /// The URL and its store; `None` for a folder. A URL that passes has no secret, and may be shown.
+    /// The URL and its store; `None` for a folder. A URL that passes has no secret, and may be
+    /// shown.
     fn store(&self) -> Result<Option<(&str, Backend)>, Failure> {
         let url = self.folder.to_str().filter(|text| is_url(text));
         let options = StoreOptions {

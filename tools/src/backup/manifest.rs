@@ -1,6 +1,7 @@
 //! The manifest of a backup: its topics, its groups, and its files with their checksums.
 //!
-//! The checksum of the manifest covers its values, not their spelling, so other line ends or indents do no harm.
+//! The checksum of the manifest covers its values, not their spelling, so other line ends or
+//! indents do no harm.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +15,9 @@ use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
 /// The format that every release reads.
 const FIRST_FORMAT: u32 = 1;
 
-/// The format with queues, tiered topics, mirrors or the registry's topic. Earlier releases refuse it, since they would restore a
-/// queue as a consumer group, the local part of a tiered topic as the whole topic, and `_schemas` without its protection. They
-/// would also ignore seals.
+/// The format with queues, tiered topics, mirrors or the registry's topic. Earlier releases refuse
+/// it, since they would restore a queue as a consumer group, the local part of a tiered topic as
+/// the whole topic, and `_schemas` without its protection. They would also ignore seals.
 const SECOND_FORMAT: u32 = 2;
 
 /// The format with the entries of queues. Earlier releases would find its checksum wrong.
@@ -88,7 +89,8 @@ pub(super) struct Topic {
     pub(super) is_automatic: bool,
     /// The settings that were set for the topic.
     pub(super) settings: BTreeMap<String, String>,
-    /// The settings that it got from its cluster, and that another cluster might choose differently.
+    /// The settings that it got from its cluster, and that another cluster might choose
+    /// differently.
     pub(super) defaults: BTreeMap<String, String>,
     /// The position equals the index.
     pub(super) partitions: Vec<Partition>,
@@ -96,7 +98,8 @@ pub(super) struct Topic {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Partition {
-    /// Only with `--without-remote`: the log start in the cluster. The records from there to `log_start` are only in its store.
+    /// Only with `--without-remote`: the log start in the cluster. The records from there to
+    /// `log_start` are only in its store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) remote_start: Option<i64>,
     pub(super) log_start: i64,
@@ -118,7 +121,8 @@ pub(super) struct Segment {
     /// The offset after its last batch.
     pub(super) end_offset: i64,
     pub(super) bytes: u64,
-    /// Covers the whole file, because the checksum of a batch leaves out its offset and leader epoch.
+    /// Covers the whole file, because the checksum of a batch leaves out its offset and leader
+    /// epoch.
     pub(super) crc32c: u32,
 }
 

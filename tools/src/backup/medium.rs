@@ -1,6 +1,8 @@
-//! The interface to the place that holds the files of a backup: a folder on a disk, or a prefix in a bucket.
+//! The interface to the place that holds the files of a backup: a folder on a disk, or a prefix in
+//! a bucket.
 //!
-//! Files have names relative to the backup, with `/` between folders. A medium knows nothing of their content.
+//! Files have names relative to the backup, with `/` between folders. A medium knows nothing of
+//! their content.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -17,8 +19,8 @@ pub(super) const LOST_AND_FOUND: &str = "lost+found";
 
 const RUN_PREFIX: &str = "run-";
 
-/// A run calls [`claim`](Self::claim) before it reads the journal or writes a file, and ends with [`commit`](Self::commit)
-/// and [`remove_unused`](Self::remove_unused).
+/// A run calls [`claim`](Self::claim) before it reads the journal or writes a file, and ends with
+/// [`commit`](Self::commit) and [`remove_unused`](Self::remove_unused).
 pub(super) trait Medium: Sync {
     /// The path or the URL of the backup, for messages.
     fn shown(&self) -> String;
@@ -26,7 +28,8 @@ pub(super) trait Medium: Sync {
     /// The folder of the backup, unless it is in a bucket.
     fn path(&self) -> Option<&Path>;
 
-    /// Only a file with a single batch is larger. Only whole files are removed when their records expire.
+    /// Only a file with a single batch is larger. Only whole files are removed when their records
+    /// expire.
     fn file_bytes_max(&self) -> u64;
 
     fn size(&self, name: &str) -> Result<u64, FileError>;
@@ -34,7 +37,8 @@ pub(super) trait Medium: Sync {
     /// Appends exactly this range of a file to `buffer`.
     fn read(&self, name: &str, range: Range<u64>, buffer: &mut Vec<u8>) -> Result<(), FileError>;
 
-    /// Keeps all other runs from committing. Returns the number of this run, if the medium assigns it.
+    /// Keeps all other runs from committing. Returns the number of this run, if the medium assigns
+    /// it.
     fn claim(&self, former: Option<&Manifest>) -> Result<Option<u32>, Failure>;
 
     /// Begins a file of this run. A run may write the same file again.
@@ -46,13 +50,15 @@ pub(super) trait Medium: Sync {
     /// Adds the line that describes a complete file.
     fn add_to_journal(&self, name: &str, line: String) -> Result<(), Failure>;
 
-    /// Lets the medium free space before a run, or after a failed run: only the `used` files and these lines are needed.
+    /// Lets the medium free space before a run, or after a failed run: only the `used` files and
+    /// these lines are needed.
     fn trim(&self, used: &HashSet<String>, journal: String) -> Result<(), Failure>;
 
     /// Replaces the manifest in one step.
     fn commit(&self, manifest: &Manifest) -> Result<(), Failure>;
 
-    /// Removes the journal and all other files than the `used` ones, of this run and of earlier runs.
+    /// Removes the journal and all other files than the `used` ones, of this run and of earlier
+    /// runs.
     fn remove_unused(&self, used: &HashSet<String>) -> Result<(), Failure>;
 }
 

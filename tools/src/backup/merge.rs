@@ -1,7 +1,9 @@
-//! Merges a partition's last small files, so that frequent runs do not fill the folder and the manifest with them.
+//! Merges a partition's last small files, so that frequent runs do not fill the folder and the
+//! manifest with them.
 //!
-//! A file is merged only with later files that are together at least as large. So a record is rewritten only a few times, and
-//! the number of small files grows with the logarithm of their total size.
+//! A file is merged only with later files that are together at least as large. So a record is
+//! rewritten only a few times, and the number of small files grows with the logarithm of their
+//! total size.
 
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
@@ -16,8 +18,8 @@ const FILES_MIN: usize = 8;
 /// The largest result of a merge. Until the run ends, the partition needs this space twice.
 const MERGED_BYTES_MAX: u64 = 64 << 20;
 
-/// The position of the first file to merge with all later files, if there is one. A file whose first records were deleted is left
-/// alone: it would never expire if it kept getting new records.
+/// The position of the first file to merge with all later files, if there is one. A file whose
+/// first records were deleted is left alone: it would never expire if it kept getting new records.
 pub(super) fn first_to_merge(partition: &Partition) -> Option<usize> {
     let (mut first, mut later_bytes) = (None, 0);
     for (position, segment) in partition.segments.iter().enumerate().rev() {
@@ -51,7 +53,8 @@ pub(super) fn merge(
 mod tests {
     use super::*;
 
-    /// Runs that each add one offset of this size. Returns the highest number of files, and the bytes that merges have written.
+    /// Runs that each add one offset of this size. Returns the highest number of files, and the
+    /// bytes that merges have written.
     fn simulate(runs: i64, bytes: u64, retained: i64) -> (usize, u64) {
         let (mut partition, mut files_max, mut rewritten) = (Partition::empty(0, 0), 0, 0);
         for offset in 0..runs {

@@ -1,11 +1,13 @@
-//! `thalweg backup`: copies a running cluster into a folder or a bucket, verifies the copy, and makes a new cluster of it.
+//! `thalweg backup`: copies a running cluster into a folder or a bucket, verifies the copy, and
+//! makes a new cluster of it.
 //!
-//! Owns the format of a backup, which `docs/formats/disk-format.md` describes. Creating a backup is the work of a client, and changes
-//! nothing in the cluster. Restoring it needs no cluster.
+//! Owns the format of a backup, which `docs/formats/disk-format.md` describes. Creating a backup is
+//! the work of a client, and changes nothing in the cluster. Restoring it needs no cluster.
 //!
-//! Invariants: a backup is exactly the files that its manifest names; these files never change, and are synced before the
-//! manifest replaces the former one; each partition is a gapless range of its log below the high watermark, with markers and
-//! aborted records. The restore aborts the transactions that are open at its end.
+//! Invariants: a backup is exactly the files that its manifest names; these files never change, and
+//! are synced before the manifest replaces the former one; each partition is a gapless range of its
+//! log below the high watermark, with markers and aborted records. The restore aborts the
+//! transactions that are open at its end.
 
 mod batches;
 mod bucket;

@@ -10,7 +10,8 @@ use thalweg_operations::failure::Failure;
 use crate::console::Console;
 use crate::stderr;
 
-/// The number of partitions that are worked on at a time. Some wait for a sync or a response while others copy.
+/// The number of partitions that are worked on at a time. Some wait for a sync or a response while
+/// others copy.
 const THREADS: usize = 4;
 
 const TEMPLATE: &str =
@@ -34,7 +35,8 @@ impl Progress {
         Self { bar, bytes: AtomicU64::new(0), failure: OnceLock::new() }
     }
 
-    /// Does the work for each item, and then removes the bar. Returns the results in order, or the first failure.
+    /// Does the work for each item, and then removes the bar. Returns the results in order, or the
+    /// first failure.
     pub(super) fn each<T: Sync, R: Send>(
         &self,
         items: &[T],

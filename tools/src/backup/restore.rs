@@ -36,7 +36,8 @@ pub(crate) struct RestoreArgs {
     /// The id of the broker
     #[arg(long, value_name = "ID", default_value_t = 1, value_parser = clap::value_parser!(i32).range(0..))]
     node_id: i32,
-    /// Make tiered topics ordinary topics, for a cluster without a store; they have only the records of the backup
+    /// Make tiered topics ordinary topics, for a cluster without a store; they have only the
+    /// records of the backup
     #[arg(long)]
     without_tiering: bool,
     #[command(flatten)]

@@ -1,7 +1,7 @@
 //! Lets a backup have the schemas of its records.
 //!
-//! A producer registers a schema before it uses the id. So a copy of `_schemas` that begins after all other copies have ended
-//! has the schema of each record in the backup.
+//! A producer registers a schema before it uses the id. So a copy of `_schemas` that begins after
+//! all other copies have ended has the schema of each record in the backup.
 
 use thalweg_client::{
     Admin, AdminError, BatchPosition, DescribedTopic, ErrorCode, LeaderEpoch, Offset,
@@ -20,7 +20,8 @@ pub(super) enum RegistryTopic {
     Readable(Box<DescribedTopic>),
     /// The registry has schemas, but this user may not copy its topic.
     Forbidden,
-    /// The registry has no schema that this user may read, or `_schemas` belongs to another registry.
+    /// The registry has no schema that this user may read, or `_schemas` belongs to another
+    /// registry.
     Unused,
 }
 

@@ -1,4 +1,5 @@
-//! Writes and reads the files with a partition's batches, which have the format of a broker's segments.
+//! Writes and reads the files with a partition's batches, which have the format of a broker's
+//! segments.
 
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
@@ -84,8 +85,8 @@ pub(super) fn check_size(
     }
 }
 
-/// Passes the batches of a file to `visit`, several at a time. They are valid only if the whole function succeeds, because the
-/// file's checksum is compared last.
+/// Passes the batches of a file to `visit`, several at a time. They are valid only if the whole
+/// function succeeds, because the file's checksum is compared last.
 pub(super) fn read_segment(
     folder: &Folder,
     at: TopicPartition,

@@ -1,4 +1,5 @@
-//! `thalweg backup verify`: reads every file of a backup, and names all that are damaged or missing.
+//! `thalweg backup verify`: reads every file of a backup, and names all that are damaged or
+//! missing.
 
 use clap::Args;
 use thalweg_operations::failure::Failure;

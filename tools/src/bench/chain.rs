@@ -1,9 +1,11 @@
 //! Checks that no record is missing, duplicated, reordered or changed.
 //!
-//! Each writer keeps a hash chain for each partition: a record contains the hash of its own content and of the previous hash.
+//! Each writer keeps a hash chain for each partition: a record contains the hash of its own content
+//! and of the previous hash.
 //!
-//! The checker of `thalweg_test::history` cannot serve here: it needs every sent and every read record in memory, and a run
-//! has tens of millions. This check streams, and keeps two numbers for each chain and the numbers of missing records.
+//! The checker of `thalweg_test::history` cannot serve here: it needs every sent and every read
+//! record in memory, and a run has tens of millions. This check streams, and keeps two numbers for
+//! each chain and the numbers of missing records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -63,14 +65,16 @@ pub(super) struct Verdict {
 }
 
 impl Verdict {
-    /// Whether no record has a fault. Up to `undelivered` ones may be missing: the producer has reported them as failed.
+    /// Whether no record has a fault. Up to `undelivered` ones may be missing: the producer has
+    /// reported them as failed.
     pub(super) const fn is_intact(&self, undelivered: u64) -> bool {
         self.missing <= undelivered && self.doubled == 0 && self.reordered == 0 && self.changed == 0
     }
 }
 
 impl Checker {
-    /// Checks the next record of a partition. Records without a stamp do not belong to the run and are ignored.
+    /// Checks the next record of a partition. Records without a stamp do not belong to the run and
+    /// are ignored.
     pub(super) fn check(&mut self, partition: i32, value: &[u8]) {
         let Some(stamp) = Stamp::read(value) else { return };
         self.verdict.checked += 1;

@@ -11,8 +11,8 @@ use tokio::task::JoinHandle;
 
 use super::latency::Latencies;
 
-/// More than the number of measured records that fit in a producer's memory. When the queue is full, writers wait: dropping
-/// samples would hide the longest latencies.
+/// More than the number of measured records that fit in a producer's memory. When the queue is
+/// full, writers wait: dropping samples would hide the longest latencies.
 const SAMPLES_MAX: usize = 128 * 1024;
 
 /// The start of a record's latency, and its receipt.

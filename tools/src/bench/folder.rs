@@ -14,8 +14,8 @@ pub(super) fn folder(parent: Option<&Path>) -> Result<TempDir, Failure> {
     })
 }
 
-/// The system's folder for temporary files if it is on the same disk as the current folder, else the current folder: the
-/// system's one is often in memory.
+/// The system's folder for temporary files if it is on the same disk as the current folder, else
+/// the current folder: the system's one is often in memory.
 fn default_parent() -> PathBuf {
     use std::os::unix::fs::MetadataExt;
     let current = PathBuf::from(".");

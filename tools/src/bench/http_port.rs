@@ -37,7 +37,8 @@ impl HttpPort {
         Ok(Self { address, tls: None, login: Ok(None) })
     }
 
-    /// The port that `--http` names. Without `http://` or `https://`, it has TLS if the connection to the brokers has.
+    /// The port that `--http` names. Without `http://` or `https://`, it has TLS if the connection
+    /// to the brokers has.
     pub(super) fn of(text: &str, used: &Context, login: Option<Login>) -> Result<Self, Failure> {
         let (has_tls, address) = match text.split_once("://") {
             Some(("https", address)) => (true, address),
@@ -102,7 +103,8 @@ impl fmt::Debug for HttpPort {
     }
 }
 
-/// Unlike SCRAM, HTTP sends the password itself. So only a broker's host gets it, and only if nobody can read it on its way.
+/// Unlike SCRAM, HTTP sends the password itself. So only a broker's host gets it, and only if
+/// nobody can read it on its way.
 fn reason_to_withhold(port: &Address, has_tls: bool, used: &Context) -> Option<&'static str> {
     let brokers = (&used.broker).into_addresses();
     let mut brokers = brokers.iter().filter_map(|broker| broker.parse::<Address>().ok());

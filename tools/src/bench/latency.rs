@@ -29,7 +29,8 @@ impl Latencies {
         }
     }
 
-    /// Adds the latencies of requests that arrive at `interval` during a gap, and all wait for its end.
+    /// Adds the latencies of requests that arrive at `interval` during a gap, and all wait for its
+    /// end.
     pub(super) fn record_gap(&mut self, gap: Duration, interval: Duration) {
         if let Some(histogram) = &mut self.0 {
             // Fails only above `LATENCY_MAX`.

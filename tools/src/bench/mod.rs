@@ -1,11 +1,11 @@
 //! `thalweg bench`: measures a broker, and for comparison this machine without one.
 //!
-//! Owns the workloads, their measurements and the controls. A `plan` goes in and a `report` comes out; only `command` prints.
-//! Leaves no process, topic or file behind. Does not rate a result: it prints the result of the control next to it for
-//! comparison.
+//! Owns the workloads, their measurements and the controls. A `plan` goes in and a `report` comes
+//! out; only `command` prints. Leaves no process, topic or file behind. Does not rate a result: it
+//! prints the result of the control next to it for comparison.
 //!
-//! Invariants: no figure includes the warm-up. With a rate, latency counts from the scheduled time, so that a pause of the
-//! broker delays every record that was due during the pause.
+//! Invariants: no figure includes the warm-up. With a rate, latency counts from the scheduled time,
+//! so that a pause of the broker delays every record that was due during the pause.
 
 mod arrivals;
 mod chain;

@@ -74,11 +74,13 @@ pub(crate) struct WorkloadArgs {
     #[arg(long, value_name = "SIZE", value_parser = values::bytes)]
     pub(super) batch_bytes: Option<usize>,
 
-    /// How long an incomplete batch waits for more records (default: while other batches are in flight)
+    /// How long an incomplete batch waits for more records (default: while other batches are in
+    /// flight)
     #[arg(long, value_name = "TIME", value_parser = values::duration)]
     pub(super) linger: Option<Duration>,
 
-    /// Records per second, over all producers; latency then counts from the scheduled time. Rising rates, separated by commas, give one run each
+    /// Records per second, over all producers; latency then counts from the scheduled time. Rising
+    /// rates, separated by commas, give one run each
     ///
     /// Each run has its own warm-up, and with --embedded new brokers.
     #[arg(long = "rate", value_name = "COUNT[,…]", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
@@ -104,7 +106,8 @@ pub(crate) struct WorkloadArgs {
     #[arg(long, value_name = "KIND", default_value = "random")]
     pub(super) payload: Kind,
 
-    /// Check by a hash chain per partition that no record is missing, duplicated, reordered or changed
+    /// Check by a hash chain per partition that no record is missing, duplicated, reordered or
+    /// changed
     #[arg(long)]
     pub(super) verify: bool,
 

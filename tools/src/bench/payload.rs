@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// The size of the pool from which records are cut. It fits in a core's own cache, like a record that was just created.
+/// The size of the pool from which records are cut. It fits in a core's own cache, like a record
+/// that was just created.
 const POOL_BYTES: usize = 512 * 1024;
 
 /// Half-random payload alternates after this many bytes.

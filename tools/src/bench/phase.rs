@@ -21,8 +21,8 @@ use super::read::{Pass, ReadOutcome, Start, read_once};
 use super::target::{Target, Usage};
 use super::write::Writers;
 
-/// The number of bytes written for the readers without `--records`. They stay in memory, and below the amount of dirty pages
-/// at which the kernel starts to write to disk.
+/// The number of bytes written for the readers without `--records`. They stay in memory, and below
+/// the amount of dirty pages at which the kernel starts to write to disk.
 const PRELOAD_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 
 /// More than readers can read in a millisecond. It limits how much is written for a short run.
@@ -66,7 +66,8 @@ struct Snapshot {
 }
 
 impl Runner<'_> {
-    /// Creates the topic if necessary, measures, verifies if requested, and deletes the created topic.
+    /// Creates the topic if necessary, measures, verifies if requested, and deletes the created
+    /// topic.
     pub(super) async fn measure(self) -> Result<Phase, Failure> {
         let is_new_topic = self.target.create_topic(self.plan).await?;
         let phase = match self.plan.workload {

@@ -106,7 +106,8 @@ pub(super) struct Plan {
 /// With a rate, at most this many latencies are measured in a second.
 const MEASURED_PER_SECOND: u64 = 100_000;
 
-/// Without a rate, the latency of one record in each 64 KiB is measured: several in each batch, at little cost.
+/// Without a rate, the latency of one record in each 64 KiB is measured: several in each batch, at
+/// little cost.
 const SAMPLE_BYTES: usize = 64 * 1024;
 
 /// More than a producer sends in a second if it waits for each acknowledgement.
@@ -118,11 +119,12 @@ impl Plan {
         self.verify || matches!(self.workload, Workload::EndToEnd | Workload::Mixed)
     }
 
-    /// Maximum number of bytes that the run writes, including the warm-up; unlimited if it writes at full speed for a given
-    /// time.
+    /// Maximum number of bytes that the run writes, including the warm-up; unlimited if it writes
+    /// at full speed for a given time.
     ///
-    /// So much memory is prepared for the run. Preparing more would disturb it: the host of a virtual machine reclaims unused
-    /// memory, and stops all cores for tens of milliseconds to do so.
+    /// So much memory is prepared for the run. Preparing more would disturb it: the host of a
+    /// virtual machine reclaims unused memory, and stops all cores for tens of milliseconds to do
+    /// so.
     pub(super) fn bytes_max(&self) -> u64 {
         let records_per_second = match self.rate {
             Some(rate) => rate,

@@ -18,7 +18,8 @@ pub(crate) struct Report {
     pub(super) workload: &'static str,
     /// The options of the run.
     pub(super) settings: Settings,
-    /// The number of records acknowledged within the measured time; in a run with readers only, of records read.
+    /// The number of records acknowledged within the measured time; in a run with readers only, of
+    /// records read.
     pub(super) records: u64,
     pub(super) seconds: f64,
     pub(super) records_per_second: f64,
@@ -73,7 +74,8 @@ impl Report {
         let per_record = |seconds: f64| rounded(share(seconds * 1e6, float(outcome.records)), 3);
         let waited = outcome.latencies.percentiles();
         let arrived_us = phase.arrivals.as_ref().and_then(Latencies::percentiles);
-        // If writers run at full speed, the time until a reader has a record only shows how far the reader lags.
+        // If writers run at full speed, the time until a reader has a record only shows how far the
+        // reader lags.
         let (latency_us, latency_of) = match plan.workload {
             Workload::EndToEnd => (arrived_us, "from sending a record until its reader has it"),
             _ => (waited, phase.latency_of),

@@ -8,7 +8,8 @@ use thalweg_operations::clock::Started;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Schedule {
     per_second: u64,
-    /// The position of this writer's first record among those of all writers, and the distance to its next one.
+    /// The position of this writer's first record among those of all writers, and the distance to
+    /// its next one.
     first: u64,
     step: u64,
 }
@@ -27,7 +28,8 @@ impl Schedule {
     }
 }
 
-/// Blocks the thread until `due`, with a precision of microseconds; Tokio's timers have milliseconds.
+/// Blocks the thread until `due`, with a precision of microseconds; Tokio's timers have
+/// milliseconds.
 pub(super) fn wait_until(started: Started, due: Duration) {
     while let Some(left) = due.checked_sub(started.elapsed()).filter(|left| !left.is_zero()) {
         std::thread::park_timeout(left);

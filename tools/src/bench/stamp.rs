@@ -48,7 +48,8 @@ impl Stamp {
         })
     }
 
-    /// Overwrites the first bytes of `value`; returns the hash, which continues the chain after `previous`.
+    /// Overwrites the first bytes of `value`; returns the hash, which continues the chain after
+    /// `previous`.
     pub(super) fn write(self, value: &mut [u8], previous: u64) -> u64 {
         let fields: [&[u8]; 4] = [
             &MAGIC,

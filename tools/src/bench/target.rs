@@ -28,7 +28,8 @@ pub(super) struct TargetArgs {
     #[arg(long, conflicts_with_all = ["broker", "context", "http", "Credentials"])]
     embedded: bool,
 
-    /// Number of brokers that --embedded starts as one cluster; each partition then has up to three replicas
+    /// Number of brokers that --embedded starts as one cluster; each partition then has up to three
+    /// replicas
     #[arg(long, value_name = "COUNT", default_value = "1", requires = "embedded", value_parser = clap::value_parser!(u8).range(1..=9))]
     brokers: u8,
 
@@ -43,7 +44,8 @@ pub(super) struct TargetArgs {
     #[command(flatten)]
     credentials: Box<Credentials>,
 
-    /// The HTTP address of that broker, to read its metrics; without it the report lacks the broker's CPU time and flushes
+    /// The HTTP address of that broker, to read its metrics; without it the report lacks the
+    /// broker's CPU time and flushes
     ///
     /// It uses the same TLS and login, unless it begins with `http://` or `https://`. The login
     /// needs the right to describe the cluster, and goes only to the host of a named broker.
@@ -54,7 +56,8 @@ pub(super) struct TargetArgs {
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = crate::wait::parse)]
     pub(super) timeout: Duration,
 
-    /// Where to create the temporary folder for brokers and controls (default: on the disk of the current folder)
+    /// Where to create the temporary folder for brokers and controls (default: on the disk of the
+    /// current folder)
     #[arg(long, value_name = "FOLDER")]
     pub(super) data_dir: Option<PathBuf>,
 }
@@ -136,7 +139,8 @@ impl Target {
             .api_timeout(self.timeout)
     }
 
-    /// Creates the topic if it does not exist, and returns whether it did. An existing one keeps its settings.
+    /// Creates the topic if it does not exist, and returns whether it did. An existing one keeps
+    /// its settings.
     pub(super) async fn create_topic(&mut self, plan: &mut Plan) -> Result<bool, Failure> {
         let admin = self.client()?.admin();
         let listed = admin.list_topics().await?;

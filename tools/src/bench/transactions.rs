@@ -1,7 +1,8 @@
-//! `thalweg bench transactions`: one small transaction after another, and the cost of regular commits at full speed.
+//! `thalweg bench transactions`: one small transaction after another, and the cost of regular
+//! commits at full speed.
 //!
-//! Each measurement has a control without transactions. Both run in the order control, measurement, measurement, control, so
-//! that a machine that gets steadily slower or faster favours neither.
+//! Each measurement has a control without transactions. Both run in the order control, measurement,
+//! measurement, control, so that a machine that gets steadily slower or faster favours neither.
 
 use std::time::Duration;
 

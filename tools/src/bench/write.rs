@@ -275,7 +275,8 @@ impl Writer {
         }
     }
 
-    /// Sends each record when it is due. Uses a blocking thread, because Tokio's timers are only precise to a millisecond.
+    /// Sends each record when it is due. Uses a blocking thread, because Tokio's timers are only
+    /// precise to a millisecond.
     async fn write_at_rate(
         mut self,
         limit: Limit,
@@ -303,7 +304,8 @@ impl Writer {
             Ok(done) => done,
             Err(error) => match error.try_into_panic() {
                 Ok(panic) => std::panic::resume_unwind(panic),
-                // The task was cancelled because the runtime is shutting down, which will drop this task as well.
+                // The task was cancelled because the runtime is shutting down, which will drop this
+                // task as well.
                 Err(_) => std::future::pending().await,
             },
         }

@@ -27,15 +27,15 @@ const NODE_ID_VARIABLE: &str = "THALWEG_NODE_ID";
 #[derive(Debug, Args)]
 #[command(mut_arg("timeout", |timeout| timeout.default_value_if("wait", "true", "10min")))]
 pub(crate) struct CheckArgs {
-    /// Check that this broker may be stopped, instead of that nothing is wrong at all; "self" is the broker in
-    /// `THALWEG_NODE_ID`
+    /// Check that this broker may be stopped, instead of that nothing is wrong at all; "self" is
+    /// the broker in `THALWEG_NODE_ID`
     #[arg(long, value_name = "BROKER", value_parser = broker_or_self)]
     stop: Option<i32>,
     /// Repeat the check until it passes, for 10min or until --timeout
     #[arg(long)]
     wait: bool,
-    /// End the wait early if no broker at the given addresses accepts a new connection for this time, or if the names of all
-    /// brokers but the one to stop do not resolve for this time
+    /// End the wait early if no broker at the given addresses accepts a new connection for this
+    /// time, or if the names of all brokers but the one to stop do not resolve for this time
     #[arg(long, value_name = "TIME", requires = "wait", value_parser = crate::wait::parse)]
     unreachable_max: Option<Duration>,
     #[command(flatten)]
@@ -56,7 +56,8 @@ pub(crate) struct Shown<'a> {
 /// The result of one check.
 struct Round {
     result: Health,
-    /// Whether the other brokers have lost their names. Only looked up with `--stop` and `--unreachable-max`.
+    /// Whether the other brokers have lost their names. Only looked up with `--stop` and
+    /// `--unreachable-max`.
     is_alone: bool,
 }
 
@@ -64,8 +65,9 @@ struct Round {
 enum Admins {
     /// Follows the cluster, also while the given addresses do not answer.
     Same(Admin),
-    /// Begins at the given addresses each time. An open connection would outlast their names: when a cluster is deleted as a
-    /// whole, its last brokers would wait in vain for the others to return.
+    /// Begins at the given addresses each time. An open connection would outlast their names: when
+    /// a cluster is deleted as a whole, its last brokers would wait in vain for the others to
+    /// return.
     New(Box<ClientBuilder>),
 }
 
@@ -78,7 +80,8 @@ impl Admins {
     }
 }
 
-/// Parses the value of `--stop`. Kubernetes replaces no variables in the command that it runs before a stop.
+/// Parses the value of `--stop`. Kubernetes replaces no variables in the command that it runs
+/// before a stop.
 fn broker_or_self(text: &str) -> Result<i32, String> {
     let number = |text: &str| text.trim().parse().ok().filter(|id| *id >= 0);
     if text != "self" {
@@ -92,8 +95,8 @@ fn broker_or_self(text: &str) -> Result<i32, String> {
 
 /// Whether there are other brokers than `stop`, and none of their names resolves.
 ///
-/// That tells a deleted cluster from brokers that are down, which keep their names. The name of `stop` proves nothing, because a
-/// container has its own name in `/etc/hosts` until it ends.
+/// That tells a deleted cluster from brokers that are down, which keep their names. The name of
+/// `stop` proves nothing, because a container has its own name in `/etc/hosts` until it ends.
 async fn is_alone(survey: &ClusterSurvey, stop: BrokerId) -> bool {
     let others: Vec<_> = survey.cluster.brokers.iter().filter(|it| it.id != stop).collect();
     if others.is_empty() || others.iter().any(|it| !survey.silent.contains(&it.id)) {

@@ -26,7 +26,8 @@ pub(crate) enum ClusterCommand {
     Status(StatusArgs),
     /// Show one broker with its log directories and its settings
     Broker(BrokerArgs),
-    /// Check that the cluster is healthy, or that a broker may be stopped; the exit code is 1 if not
+    /// Check that the cluster is healthy, or that a broker may be stopped; the exit code is 1 if
+    /// not
     Check(CheckArgs),
     /// Show or change the settings of the whole cluster: the balancer, healing, the speed of moves
     Set(SetArgs),
@@ -49,10 +50,11 @@ pub(crate) enum ClusterCommand {
     Retire(RetireArgs),
     /// Show or choose the voters: the brokers that keep the metadata together
     Voters(VotersArgs),
-    /// Raise the metadata version once all brokers run a new release; no broker can be downgraded afterwards
+    /// Raise the metadata version once all brokers run a new release; no broker can be downgraded
+    /// afterwards
     Upgrade(UpgradeArgs),
-    /// Show how recent the metadata of a stopped broker is, or continue with it alone if a majority of the voters is lost, or
-    /// make a new cluster of a backup
+    /// Show how recent the metadata of a stopped broker is, or continue with it alone if a majority
+    /// of the voters is lost, or make a new cluster of a backup
     Recover(RecoverArgs),
     /// List or delete partition folders that the cluster does not know
     Stray(StrayArgs),

@@ -18,13 +18,14 @@ pub(crate) struct ElectArgs {
     /// The partition, such as events:0
     #[arg(value_name = "TOPIC:PARTITION", value_parser = partition)]
     partition: (String, i32),
-    /// The broker to elect. Without --unclean it also becomes the preferred leader, and the partition is pinned until
-    /// `thalweg cluster move --unpin` (default: the partition's first replica that is in sync, and with one or two
-    /// brokers, the controller only if there is no other. With --unclean: the replica with the most records)
+    /// The broker to elect. Without --unclean it also becomes the preferred leader, and the
+    /// partition is pinned until `thalweg cluster move --unpin` (default: the partition's first
+    /// replica that is in sync, and with one or two brokers, the controller only if there is no
+    /// other. With --unclean: the replica with the most records)
     #[arg(long, value_name = "BROKER", add = ArgValueCandidates::new(complete::brokers))]
     leader: Option<i32>,
-    /// Accept a leader that may lack acknowledged records; use it only if no better copy will come back, or
-    /// with --leader for a replica that has stopped because the leader lacks its records
+    /// Accept a leader that may lack acknowledged records; use it only if no better copy will come
+    /// back, or with --leader for a replica that has stopped because the leader lacks its records
     #[arg(long)]
     unclean: bool,
     /// Do not ask for confirmation when records may be lost; needed in scripts
@@ -86,8 +87,8 @@ impl ElectArgs {
         Ok(console.line(&line)?)
     }
 
-    /// Shows the log end of each replica and asks for confirmation. A leader is replaced only by another replica that
-    /// the operator names.
+    /// Shows the log end of each replica and asks for confirmation. A leader is replaced only by
+    /// another replica that the operator names.
     async fn choose(&self, admin: &Admin, console: &Console) -> Result<Chosen, Failure> {
         let (topic, number) = &self.partition;
         let partitions = admin.describe_topic(topic).await?.partitions;

@@ -1,5 +1,6 @@
-//! `thalweg cluster`: shows and checks brokers, disks and replicas; elects leaders, moves and rebuilds replicas, chooses
-//! voters, drains and removes brokers, changes the cluster's settings, recovers the controller.
+//! `thalweg cluster`: shows and checks brokers, disks and replicas; elects leaders, moves and
+//! rebuilds replicas, chooses voters, drains and removes brokers, changes the cluster's settings,
+//! recovers the controller.
 
 mod broker;
 pub(crate) mod check;

@@ -1,5 +1,5 @@
-//! `thalweg cluster recover`: inspects the metadata copy of a stopped broker, and can make that broker the controller of
-//! its cluster, or of a new cluster.
+//! `thalweg cluster recover`: inspects the metadata copy of a stopped broker, and can make that
+//! broker the controller of its cluster, or of a new cluster.
 
 use std::path::PathBuf;
 
@@ -31,26 +31,31 @@ const LEAVES_CLUSTER: &str =
     To start a backup or a snapshot of a broker's disks beside the original cluster, use --new-cluster.")]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option")]
 pub(crate) struct RecoverArgs {
-    /// The first data folder of the stopped broker; with --new-cluster, repeat the option for its other folders
+    /// The first data folder of the stopped broker; with --new-cluster, repeat the option for its
+    /// other folders
     #[arg(long = "data-dir", value_name = "FOLDER", required = true)]
     data_dirs: Vec<PathBuf>,
-    /// Continue with this broker alone; changes that are missing in its copy of the metadata are lost, and the
-    /// cluster's other brokers stop if they still run
+    /// Continue with this broker alone; changes that are missing in its copy of the metadata are
+    /// lost, and the cluster's other brokers stop if they still run
     #[arg(long)]
     unsafe_alone: bool,
-    /// Make a copy of a broker's folders a cluster of its own, with a new id, which never disturbs the original
+    /// Make a copy of a broker's folders a cluster of its own, with a new id, which never disturbs
+    /// the original
     #[arg(long, conflicts_with = "forget_metadata")]
     new_cluster: bool,
     /// Do not ask for confirmation on a terminal
     #[arg(short, long)]
     yes: bool,
-    /// Move the metadata out of the way, for a broker that did not take part when the cluster was recovered
+    /// Move the metadata out of the way, for a broker that did not take part when the cluster was
+    /// recovered
     #[arg(long, conflicts_with = "unsafe_alone")]
     forget_metadata: bool,
-    /// A file with the secret that the brokers share, to ask the other brokers whether they still reach the controller
+    /// A file with the secret that the brokers share, to ask the other brokers whether they still
+    /// reach the controller
     #[arg(long, value_name = "FILE")]
     cluster_secret_file: Option<PathBuf>,
-    /// The broker's configuration file, to ask the other brokers with its secret and its settings for TLS
+    /// The broker's configuration file, to ask the other brokers with its secret and its settings
+    /// for TLS
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }

@@ -17,7 +17,8 @@ use crate::console::Console;
 /// Options of `thalweg cluster remove`.
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArgs {
-    /// The broker; it must be stopped, or drained with `thalweg cluster drain`, and then exits by itself
+    /// The broker; it must be stopped, or drained with `thalweg cluster drain`, and then exits by
+    /// itself
     #[arg(value_name = "BROKER", add = ArgValueCandidates::new(complete::brokers))]
     id: i32,
     /// Accept the loss of records of which no other broker has a complete copy
@@ -46,7 +47,8 @@ pub(crate) struct Outcome<'a> {
 struct Loss<'a> {
     topic: &'a str,
     partition: i32,
-    /// The broker with whose copy it continues; `None` if it begins empty, or waits for another broker.
+    /// The broker with whose copy it continues; `None` if it begins empty, or waits for another
+    /// broker.
     leader: Option<i32>,
 }
 
@@ -139,7 +141,8 @@ fn loss((copy, leader): &(LastCopy, Option<BrokerId>)) -> Loss<'_> {
     Loss { topic: &copy.topic, partition, leader }
 }
 
-/// Says how the partitions continue. Without the removed broker, nobody can tell whether another copy lacks records.
+/// Says how the partitions continue. Without the removed broker, nobody can tell whether another
+/// copy lacks records.
 fn consequences(removed: BrokerId, lost: &[(LastCopy, Option<BrokerId>)]) -> Vec<String> {
     let mut continued: BTreeMap<BrokerId, Vec<&LastCopy>> = BTreeMap::new();
     let (mut empty, mut lines) = (Vec::new(), Vec::new());

@@ -1,4 +1,5 @@
-//! `thalweg cluster resume-expiry`: confirms the clock of a broker that has paused its expiry by age.
+//! `thalweg cluster resume-expiry`: confirms the clock of a broker that has paused its expiry by
+//! age.
 
 use clap::Args;
 use serde::Serialize;

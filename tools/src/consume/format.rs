@@ -1,4 +1,5 @@
-//! The formats in which `consume` prints a record: its value, a JSON object, a row of CSV, or fields in a pattern.
+//! The formats in which `consume` prints a record: its value, a JSON object, a row of CSV, or
+//! fields in a pattern.
 
 use std::io::{self, Write};
 use std::str::FromStr;
@@ -20,7 +21,8 @@ pub(crate) enum Format {
     Json,
     /// A heading, and a row for each record.
     Csv(CsvRows),
-    /// A user-defined text with fields. A line break is added unless it ends with one, with a NUL or with `\c`.
+    /// A user-defined text with fields. A line break is added unless it ends with one, with a NUL
+    /// or with `\c`.
     Pattern(Vec<Piece>),
 }
 
@@ -80,7 +82,8 @@ impl Format {
         }
     }
 
-    /// The parts of a record that this format prints decoded. Without `decodes_raw`, exact bytes stay exact.
+    /// The parts of a record that this format prints decoded. Without `decodes_raw`, exact bytes
+    /// stay exact.
     pub(crate) fn parts(&self, decodes_raw: bool) -> Parts {
         match self {
             Self::Value => Parts { key: false, value: decodes_raw },

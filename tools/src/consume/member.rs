@@ -1,8 +1,9 @@
-//! Reads as a member of a consumer group: prints the records of its partitions, commits what was printed, and reports group
-//! events on standard error.
+//! Reads as a member of a consumer group: prints the records of its partitions, commits what was
+//! printed, and reports group events on standard error.
 //!
-//! A record counts as processed when its line was written to standard output. Offsets of processed records are committed
-//! every second, before a partition is revoked, and at the end. So a kill can repeat lines, but never skips one.
+//! A record counts as processed when its line was written to standard output. Offsets of processed
+//! records are committed every second, before a partition is revoked, and at the end. So a kill can
+//! repeat lines, but never skips one.
 
 use std::future::{Future, poll_fn};
 use std::io;
@@ -42,7 +43,8 @@ struct Member<'a> {
     commits: Interval,
     decoder: WarningDecoder,
     records: u64,
-    /// Whether the consumer has returned a record that was not printed. A commit would skip that record.
+    /// Whether the consumer has returned a record that was not printed. A commit would skip that
+    /// record.
     has_unprinted: bool,
 }
 
@@ -82,7 +84,8 @@ pub(super) async fn read(
     };
     let result = member.print_all(printer, console, interrupted).await;
     let result = match result {
-        // Do not commit: the reader of the output is gone, and it is unknown which of the last lines it has read.
+        // Do not commit: the reader of the output is gone, and it is unknown which of the last
+        // lines it has read.
         Err(Failure::OutputClosed) => Err(Failure::OutputClosed),
         result if member.has_unprinted => result,
         result => {
@@ -132,7 +135,8 @@ async fn join(args: &ConsumeArgs, group: &str, client: &Client) -> Result<Consum
     builder.build().await
 }
 
-/// Completes when a signal asks the command to end, such as the closing of the terminal. The member then leaves at once.
+/// Completes when a signal asks the command to end, such as the closing of the terminal. The member
+/// then leaves at once.
 fn interruption() -> Result<impl Future<Output = ()>, Failure> {
     let mut signals = EndSignals::watch()?;
     Ok(async move { _ = signals.next().await })
@@ -181,7 +185,8 @@ impl Member<'_> {
         Ok(())
     }
 
-    /// Waits for the next event. Flushes the output first, so that printed records are visible meanwhile.
+    /// Waits for the next event. Flushes the output first, so that printed records are visible
+    /// meanwhile.
     async fn step(
         &mut self,
         console: &mut Console,
@@ -204,7 +209,8 @@ impl Member<'_> {
         .await
     }
 
-    /// Flushes the output and commits the offsets of all printed records. A failed commit is repeated with the next one.
+    /// Flushes the output and commits the offsets of all printed records. A failed commit is
+    /// repeated with the next one.
     async fn done(&mut self, console: &mut Console) -> Result<(), Failure> {
         console.flush()?;
         match self.consumer.commit().await {
@@ -265,7 +271,8 @@ impl Member<'_> {
         Ok(())
     }
 
-    /// Whether the group is stable and has no partition for this member, because there are more members than partitions.
+    /// Whether the group is stable and has no partition for this member, because there are more
+    /// members than partitions.
     async fn has_nothing_to_read(&self) -> bool {
         if !self.consumer.assignment().is_empty() {
             return false;

@@ -1,7 +1,7 @@
 //! `thalweg consume`: prints records to standard output, and everything else to standard error.
 //!
-//! Owns how a record is printed, and reading as a member of a group. The output is flushed before each wait for a record. In a
-//! group only the offsets of printed records are committed.
+//! Owns how a record is printed, and reading as a member of a group. The output is flushed before
+//! each wait for a record. In a group only the offsets of printed records are committed.
 
 mod format;
 mod member;

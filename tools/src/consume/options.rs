@@ -36,11 +36,13 @@ pub(crate) struct ConsumeArgs {
     #[arg(required_unless_present = "pattern", add = ArgValueCandidates::new(complete::topics))]
     pub(super) topic: Option<String>,
 
-    /// Read all topics whose whole name matches this regular expression, including topics that are created later
+    /// Read all topics whose whole name matches this regular expression, including topics that are
+    /// created later
     #[arg(long, value_name = "REGEX", requires = "group", conflicts_with = "topic")]
     pub(super) pattern: Option<String>,
 
-    /// Where to start: beginning, end, an offset, a time (2018-02-01T12:30:00Z, @milliseconds), or how long ago (1h)
+    /// Where to start: beginning, end, an offset, a time (2018-02-01T12:30:00Z, @milliseconds), or
+    /// how long ago (1h)
     #[arg(long, value_name = "WHERE", default_value = "beginning", allow_negative_numbers = true)]
     pub(super) from: StartFrom,
 
@@ -65,13 +67,15 @@ pub(crate) struct ConsumeArgs {
     #[arg(short, long)]
     pub(super) follow: bool,
 
-    /// The output format: value, json, csv, or a pattern such as '%k %v' with the fields %t topic, %p partition, %o offset, %d
-    /// date and time, %T time in ms, %k key, %v value, %h headers, %y the type of a value with a schema. %#k, %#v and
-    /// %#h show binary data as a number or in hex. A line break follows each record, unless the pattern ends with \0 (a NUL) or \c (nothing)
+    /// The output format: value, json, csv, or a pattern such as '%k %v' with the fields %t topic,
+    /// %p partition, %o offset, %d date and time, %T time in ms, %k key, %v value, %h headers, %y
+    /// the type of a value with a schema. %#k, %#v and %#h show binary data as a number or in hex.
+    /// A line break follows each record, unless the pattern ends with \0 (a NUL) or \c (nothing)
     #[arg(long, value_name = "FORMAT")]
     pub(super) format: Option<Format>,
 
-    /// With --format csv: these fields of JSON values instead of the whole value, such as id,customer.name
+    /// With --format csv: these fields of JSON values instead of the whole value, such as
+    /// id,customer.name
     #[arg(long, value_name = "PATHS", requires = "format")]
     pub(super) columns: Option<Columns>,
 
@@ -79,21 +83,23 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_enum, default_value = "text")]
     pub(super) encoding: Encoding,
 
-    /// Read as a member of this consumer group: its members share the partitions and continue at the committed offsets;
-    /// --from applies only to partitions without a committed offset
+    /// Read as a member of this consumer group: its members share the partitions and continue at
+    /// the committed offsets; --from applies only to partitions without a committed offset
     #[arg(short, long, value_name = "GROUP", conflicts_with = "partition", add = ArgValueCandidates::new(complete::groups))]
     pub(super) group: Option<String>,
 
-    /// A fixed name for the member: if it restarts before its session times out, it keeps its partitions
+    /// A fixed name for the member: if it restarts before its session times out, it keeps its
+    /// partitions
     #[arg(long, value_name = "NAME", requires = "group")]
     pub(super) instance: Option<String>,
 
-    /// How the group assigns partitions to members; if members request different assignors, the most frequent one is used
-    /// (default: the assignor that the group uses, at first sticky)
+    /// How the group assigns partitions to members; if members request different assignors, the
+    /// most frequent one is used (default: the assignor that the group uses, at first sticky)
     #[arg(long, value_enum, requires = "group")]
     pub(super) assignor: Option<Assignor>,
 
-    /// Time without a heartbeat after which the member counts as dead, and others take over its partitions
+    /// Time without a heartbeat after which the member counts as dead, and others take over its
+    /// partitions
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = crate::wait::parse, requires = "group")]
     pub(super) session_timeout: Duration,
 
@@ -159,7 +165,8 @@ impl ConsumeArgs {
         self.isolation.into()
     }
 
-    /// The records that the options ask for, apart from the group. The topic is empty with `--pattern`.
+    /// The records that the options ask for, apart from the group. The topic is empty with
+    /// `--pattern`.
     pub(super) fn request(&self) -> ReadRequest {
         ReadRequest {
             partition: self.partition,

@@ -87,7 +87,8 @@ impl ConsumeArgs {
         Connect::build(builder)
     }
 
-    /// The records that the group cannot read from its committed offsets; none if that cannot be found out.
+    /// The records that the group cannot read from its committed offsets; none if that cannot be
+    /// found out.
     async fn gaps_of_group(&self, client: &Client, group: &str) -> Vec<Gap> {
         let Subject::Topic(_) = self.subject() else { return Vec::new() };
         let start = Start::Group { name: group.to_owned(), otherwise: self.from.0 };
@@ -95,7 +96,8 @@ impl ConsumeArgs {
         Gap::in_ranges(&request.ranges(client).await.unwrap_or_default())
     }
 
-    /// Reports an unreachable broker or an unknown topic or offset at once, instead of joining the group.
+    /// Reports an unreachable broker or an unknown topic or offset at once, instead of joining the
+    /// group.
     async fn check_for_group(&self, client: &Client) -> Result<(), Failure> {
         let Subject::Topic(_) = self.subject() else { return Ok(()) };
         let mut request = self.request();
@@ -149,7 +151,8 @@ impl ConsumeArgs {
     }
 }
 
-/// Waits for the next record. Flushes the output first, and returns an error if the reader of the output closes it.
+/// Waits for the next record. Flushes the output first, and returns an error if the reader of the
+/// output closes it.
 async fn next(
     reader: &mut Reader,
     console: &mut Console,

@@ -40,12 +40,13 @@ pub(crate) struct ClusterContext {
     pub(crate) text: String,
     /// Whether the text is about another cluster, too.
     pub(crate) concerns_other_cluster: bool,
-    /// Whether the usual name stays with another cluster that has the same files for TLS and logins.
+    /// Whether the usual name stays with another cluster that has the same files for TLS and
+    /// logins.
     pub(crate) shares_files: bool,
 }
 
-/// Stores the context under `usual_name`, unless that belongs to another cluster at another address, which still has its data.
-/// This cluster then gets a name of its own.
+/// Stores the context under `usual_name`, unless that belongs to another cluster at another
+/// address, which still has its data. This cluster then gets a name of its own.
 pub(crate) fn adopt_for_cluster(
     usual_name: &str,
     context: &Context,
@@ -94,7 +95,8 @@ pub(crate) fn adopt_for_cluster(
     Ok(ClusterContext { text, concerns_other_cluster, shares_files })
 }
 
-/// The name that the cluster has already, or else that of a cluster that is gone, so that contexts do not pile up.
+/// The name that the cluster has already, or else that of a cluster that is gone, so that contexts
+/// do not pile up.
 fn own_name(usual_name: &str, new: &Owner, contexts: &Contexts, owners: &Owners) -> String {
     let owned =
         contexts.contexts.iter().filter_map(|(name, it)| Some((name, owners.get(name, it)?)));

@@ -107,8 +107,9 @@ impl Credentials {
         self.tls || self.ca_file.is_some() || self.cert_file.is_some()
     }
 
-    /// These options, completed by those of a context. Another user, token or certificate replaces the stored login with all
-    /// that belongs to it: at the broker, a stored password would take precedence over the certificate.
+    /// These options, completed by those of a context. Another user, token or certificate replaces
+    /// the stored login with all that belongs to it: at the broker, a stored password would take
+    /// precedence over the certificate.
     pub(super) fn over(self, stored: Self) -> Self {
         let has_login =
             self.user.is_some() || self.token_file.is_some() || self.cert_file.is_some();
@@ -278,7 +279,8 @@ impl TokenFile {
     }
 }
 
-/// Reads a password, and warns of white space around it: that is valid, but mostly a mistake that nobody sees.
+/// Reads a password, and warns of white space around it: that is valid, but mostly a mistake that
+/// nobody sees.
 pub(crate) fn read_password(path: &Path) -> Result<String, Failure> {
     let password = read_secret(path)?;
     if password.trim() != password {

@@ -1,4 +1,5 @@
-//! The file of contexts, and the order in which options, variables and contexts determine the connection.
+//! The file of contexts, and the order in which options, variables and contexts determine the
+//! connection.
 //!
 //! ```toml
 //! current = "staging"
@@ -119,9 +120,11 @@ pub(crate) fn names() -> Vec<String> {
     Contexts::load().map(|it| it.contexts.into_keys().collect()).unwrap_or_default()
 }
 
-/// The connection to use. Options come before variables, addresses before names, and the context in use before the default.
+/// The connection to use. Options come before variables, addresses before names, and the context in
+/// use before the default.
 ///
-/// A context's credentials go only to its own address: another address gets nothing but `credentials`.
+/// A context's credentials go only to its own address: another address gets nothing but
+/// `credentials`.
 pub(crate) fn in_use(
     broker: Option<&str>,
     context: Option<&str>,

@@ -1,7 +1,7 @@
 //! `thalweg context`: stores connections under names.
 //!
-//! Owns the file of contexts in the user's configuration folder, the choice of the default one, and the options for TLS
-//! and the login.
+//! Owns the file of contexts in the user's configuration folder, the choice of the default one, and
+//! the options for TLS and the login.
 
 mod adopt;
 pub(crate) mod command;

@@ -1,7 +1,8 @@
-//! Checks that every acknowledged event was read exactly once, unchanged, at its offset, and in order for each key.
+//! Checks that every acknowledged event was read exactly once, unchanged, at its offset, and in
+//! order for each key.
 //!
-//! The complaints are part of the demo's output. They name events and keys in the order of reading, across partitions, which
-//! the anomalies of `thalweg_test::history` do not tell.
+//! The complaints are part of the demo's output. They name events and keys in the order of reading,
+//! across partitions, which the anomalies of `thalweg_test::history` do not tell.
 
 use std::collections::{BTreeMap, HashMap};
 

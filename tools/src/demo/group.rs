@@ -73,7 +73,8 @@ impl Members {
         Ok(Self { members, counted })
     }
 
-    /// Publishes a round, meanwhile kills one of the members, and checks that the others have read every event.
+    /// Publishes a round, meanwhile kills one of the members, and checks that the others have read
+    /// every event.
     pub(super) async fn tell(
         mut self,
         console: &mut Console,
@@ -270,7 +271,8 @@ fn owners(group: &DescribedGroup) -> BTreeSet<&str> {
     partitions(group).map(|it| it.owner.as_str()).collect()
 }
 
-/// Whether the remaining members own all partitions that were owned `before`, and have read them to the end.
+/// Whether the remaining members own all partitions that were owned `before`, and have read them to
+/// the end.
 fn is_taken_over(
     before: &DescribedGroup,
     group: &DescribedGroup,
@@ -300,8 +302,9 @@ mod tests {
 
     use super::*;
 
-    /// Until the session of the killed member times out, the group looks healthy. Afterwards its partitions have no owner,
-    /// and those without a committed offset are missing from the description, together with their lag.
+    /// Until the session of the killed member times out, the group looks healthy. Afterwards its
+    /// partitions have no owner, and those without a committed offset are missing from the
+    /// description, together with their lag.
     #[test]
     fn a_partition_that_is_not_described_is_not_taken_over() {
         let before = group(&[(0, "a", 0), (1, "b", 0)]);
@@ -313,7 +316,8 @@ mod tests {
         assert!(!is_taken_over(&before, &group(&[(0, "b", 1), (1, "b", 2)]), "a", &counted));
     }
 
-    /// A group with these partitions, each with its owner and its log end, up to which everything is committed.
+    /// A group with these partitions, each with its owner and its log end, up to which everything
+    /// is committed.
     fn group(owned: &[(i32, &str, i64)]) -> DescribedGroup {
         let offset = |&(partition, owner, end): &(i32, &str, i64)| DescribedOffset {
             partition: PartitionIndex::new(partition),

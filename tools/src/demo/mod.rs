@@ -1,7 +1,9 @@
-//! `thalweg demo`: real events through a real broker that is killed and restarted, in a few seconds.
+//! `thalweg demo`: real events through a real broker that is killed and restarted, in a few
+//! seconds.
 //!
-//! Owns child processes (the broker and three group members) and a temporary folder, and removes them all at the end. Every
-//! statement that it prints was checked; the first one that is not true makes the demo fail.
+//! Owns child processes (the broker and three group members) and a temporary folder, and removes
+//! them all at the end. Every statement that it prints was checked; the first one that is not true
+//! makes the demo fail.
 
 mod check;
 pub(crate) mod cluster;

@@ -15,7 +15,8 @@ use super::events::Event;
 
 pub(super) const TOPIC: &str = "earthquakes";
 
-/// The interval at which two events are sent: short enough for a quick demo, long enough to measure the latency of each.
+/// The interval at which two events are sent: short enough for a quick demo, long enough to measure
+/// the latency of each.
 const PACE: Duration = Duration::from_millis(1);
 const EVENTS_PER_TICK: usize = 2;
 

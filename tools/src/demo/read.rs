@@ -123,7 +123,8 @@ impl Live {
         Self { seen, count, task }
     }
 
-    /// Waits until each of these events was read at least once; returns the number of all events that were read.
+    /// Waits until each of these events was read at least once; returns the number of all events
+    /// that were read.
     pub(super) async fn wait_for_each(
         &mut self,
         acknowledged: &[(EventId, Delivered)],

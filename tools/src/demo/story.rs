@@ -40,11 +40,13 @@ const DEMO_MAX: Duration = Duration::from_secs(90);
 /// Options of `thalweg demo`.
 #[derive(Debug, Args)]
 pub(crate) struct DemoArgs {
-    /// With 3, runs a cluster whose leaders are killed, paused and isolated while other brokers take over
+    /// With 3, runs a cluster whose leaders are killed, paused and isolated while other brokers
+    /// take over
     #[arg(long, value_name = "COUNT", default_value = "1", value_parser = ["1", "3"])]
     brokers: String,
 
-    /// Keeps three brokers running with live events, groups, a queue, a schema and a tiered topic, to explore in the console
+    /// Keeps three brokers running with live events, groups, a queue, a schema and a tiered topic,
+    /// to explore in the console
     #[arg(long, conflicts_with = "brokers")]
     console: bool,
 }
@@ -276,7 +278,8 @@ impl Stage<'_> {
     }
 }
 
-/// Waits for acknowledgements that the process sent before it was killed, until their count stops rising.
+/// Waits for acknowledgements that the process sent before it was killed, until their count stops
+/// rising.
 async fn settled(tally: &Tally) {
     let mut ticks = interval(Duration::from_millis(10));
     ticks.tick().await;

@@ -47,7 +47,8 @@ pub(crate) struct FindArgs {
     #[arg(long, value_name = "NAME=VALUE", group = "condition", value_parser = values::pair)]
     header: Vec<(String, String)>,
 
-    /// The value is JSON with this field, such as customer.id=42, 'items[].sku!=A7' or 'total>=100'; may be repeated
+    /// The value is JSON with this field, such as customer.id=42, 'items[].sku!=A7' or
+    /// 'total>=100'; may be repeated
     #[arg(long, value_name = "PATH=VALUE", group = "condition")]
     field: Vec<FieldTest>,
 
@@ -55,7 +56,8 @@ pub(crate) struct FindArgs {
     #[arg(long, value_name = "TEXT", group = "condition", allow_negative_numbers = true)]
     contains: Vec<String>,
 
-    /// The oldest position to search: beginning, an offset, a time (2018-02-01T12:30:00Z, @milliseconds), or how long ago (1h)
+    /// The oldest position to search: beginning, an offset, a time (2018-02-01T12:30:00Z,
+    /// @milliseconds), or how long ago (1h)
     #[arg(long, value_name = "WHERE", default_value = "beginning")]
     from: StartFrom,
 
@@ -87,11 +89,13 @@ pub(crate) struct FindArgs {
     #[arg(long)]
     no_groups: bool,
 
-    /// Print only the records, as `thalweg consume` does: value, json, csv, or a pattern such as '%p %o %v'
+    /// Print only the records, as `thalweg consume` does: value, json, csv, or a pattern such as
+    /// '%p %o %v'
     #[arg(long, value_name = "FORMAT")]
     pub(super) format: Option<Format>,
 
-    /// With --format csv: these fields of JSON values instead of the whole value, such as id,customer.name
+    /// With --format csv: these fields of JSON values instead of the whole value, such as
+    /// id,customer.name
     #[arg(long, value_name = "PATHS", requires = "format")]
     pub(super) columns: Option<Columns>,
 

@@ -45,7 +45,8 @@ pub(super) fn details(
     lines
 }
 
-/// Escapes control characters and bytes that are not UTF-8, so that a record cannot command the terminal.
+/// Escapes control characters and bytes that are not UTF-8, so that a record cannot command the
+/// terminal.
 fn escaped(bytes: &[u8]) -> String {
     let parts = bytes.utf8_chunks();
     parts.flat_map(|it| [printable(it.valid()), it.invalid().escape_ascii().to_string()]).collect()

@@ -16,7 +16,8 @@ use crate::runtime::runtime;
 pub(crate) enum GroupCommand {
     /// List all groups, with their status and lag
     List(ListArgs),
-    /// Show members, their partitions, the lag of the group in records and in seconds, and its cause
+    /// Show members, their partitions, the lag of the group in records and in seconds, and its
+    /// cause
     Describe(DescribeArgs),
     /// Change a group's committed offsets; without --execute it only shows the changes
     Reset(Box<ResetArgs>),

@@ -31,7 +31,8 @@ pub(crate) struct DeleteOffsetsArgs {
     /// The group
     #[arg(add = ArgValueCandidates::new(complete::groups))]
     group: String,
-    /// The topic, or some of its partitions: events, events:0,3; no member may be subscribed to the topic
+    /// The topic, or some of its partitions: events, events:0,3; no member may be subscribed to the
+    /// topic
     #[arg(long = "topic", value_name = "TOPIC[:PARTITION,…]", required = true)]
     topics: Vec<TopicScope>,
     /// Do not ask for confirmation; needed in scripts

@@ -36,7 +36,8 @@ pub(crate) struct DescribeArgs {
     /// The groups
     #[arg(required = true, value_name = "GROUP", add = ArgValueCandidates::new(complete::groups))]
     groups: Vec<String>,
-    /// Write the committed offsets to this file, as lines of topic,partition,offset; - is standard output
+    /// Write the committed offsets to this file, as lines of topic,partition,offset; - is standard
+    /// output
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     export: Option<PathBuf>,
     #[command(flatten)]

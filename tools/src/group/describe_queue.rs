@@ -1,4 +1,5 @@
-//! `thalweg group describe` for a queue: its workers, its unfinished records by state, and its settings.
+//! `thalweg group describe` for a queue: its workers, its unfinished records by state, and its
+//! settings.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The kinds of groups on which a command works: `thalweg queue` shares three commands with `thalweg group`.
+//! The kinds of groups on which a command works: `thalweg queue` shares three commands with
+//! `thalweg group`.
 
 use thalweg_client::Admin;
 use thalweg_operations::failure::Failure;

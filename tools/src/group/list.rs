@@ -18,7 +18,8 @@ pub(crate) struct ListArgs {
     /// Only groups in this state; may be given several times
     #[arg(long = "state", value_enum, value_name = "STATE")]
     states: Vec<StateName>,
-    /// Only groups with this status, such as records-deleted, open-transaction or no-members; may be given several times
+    /// Only groups with this status, such as records-deleted, open-transaction or no-members; may
+    /// be given several times
     #[arg(long = "status", value_name = "STATUS", value_parser = groups::parse_status)]
     statuses: Vec<Status>,
     /// The order of the groups

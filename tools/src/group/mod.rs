@@ -1,8 +1,8 @@
-//! `thalweg group`: lists and describes groups, resets their offsets, exports offsets to a file and imports them,
-//! deletes groups and offsets.
+//! `thalweg group`: lists and describes groups, resets their offsets, exports offsets to a file and
+//! imports them, deletes groups and offsets.
 //!
-//! Owns the options and the output of these commands, and the file of offsets. A reset without `--execute` only shows the
-//! changes.
+//! Owns the options and the output of these commands, and the file of offsets. A reset without
+//! `--execute` only shows the changes.
 
 mod command;
 mod delete;

@@ -29,8 +29,8 @@ pub(crate) struct ResetArgs {
     /// The group
     #[arg(add = ArgValueCandidates::new(complete::groups))]
     group: String,
-    /// Reset only this topic, or some of its partitions: events, events:0,3; may be given several times (default: all
-    /// partitions that the group reads)
+    /// Reset only this topic, or some of its partitions: events, events:0,3; may be given several
+    /// times (default: all partitions that the group reads)
     #[arg(long = "topic", value_name = "TOPIC[:PARTITION,…]")]
     topics: Vec<TopicScope>,
     /// Commit the new offsets; without this option they are only shown
@@ -39,7 +39,8 @@ pub(crate) struct ResetArgs {
     /// Only show the changes, which is the default
     #[arg(long, visible_alias = "validate")]
     dry_run: bool,
-    /// Write the present offsets to this file, from which --from-file can restore them; - is standard output
+    /// Write the present offsets to this file, from which --from-file can restore them; - is
+    /// standard output
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     export: Option<PathBuf>,
     #[command(flatten)]
@@ -62,7 +63,8 @@ struct To {
     /// To this offset
     #[arg(long, value_name = "OFFSET", value_parser = offset, allow_negative_numbers = true)]
     to_offset: Option<Offset>,
-    /// To the first record with this timestamp or a later one: 2018-02-01T12:30:00Z, 2018-02-01, @milliseconds
+    /// To the first record with this timestamp or a later one: 2018-02-01T12:30:00Z, 2018-02-01,
+    /// @milliseconds
     #[arg(long, value_name = "MOMENT", value_parser = moment)]
     to_time: Option<TimestampMs>,
     /// To the first record that is not older than this: 1h, 7d

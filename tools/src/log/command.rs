@@ -14,7 +14,8 @@ use crate::console::Console;
 pub(crate) enum LogCommand {
     /// Print the contents of files: batches, markers, index entries, checkpoints, producers
     Dump(DumpArgs),
-    /// Check everything: checksums, continuity, records, indexes; exit code 1 if something is damaged
+    /// Check everything: checksums, continuity, records, indexes; exit code 1 if something is
+    /// damaged
     Verify(VerifyArgs),
 }
 

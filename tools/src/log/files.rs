@@ -9,7 +9,8 @@ use thalweg_storage::{
     COMPACTION_COPY_FILE, EPOCH_FILE, FileKind, FileName, KEY_INDEX_SUFFIX, METADATA_FILE,
 };
 
-/// Files up to this size are read into memory at once. A larger file does not have the type that its name suggests.
+/// Files up to this size are read into memory at once. A larger file does not have the type that
+/// its name suggests.
 const SMALL_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
 /// The kind of a file.

@@ -31,8 +31,9 @@ pub(super) struct TransactionEntry {
     pub(super) last_stable: i64,
 }
 
-/// The entries of an `.index` file, and the number of bytes after them that are not entries. Kafka preallocates the index of
-/// its active segment: an entry of zeros after the first one marks the end.
+/// The entries of an `.index` file, and the number of bytes after them that are not entries. Kafka
+/// preallocates the index of its active segment: an entry of zeros after the first one marks the
+/// end.
 pub(super) fn offsets(bytes: &[u8]) -> (Vec<OffsetEntry>, usize) {
     entries(bytes, |chunk: &[u8; 8]| {
         let [r0, r1, r2, r3, p0, p1, p2, p3] = *chunk;

@@ -187,8 +187,9 @@ impl BatchItem {
     }
 }
 
-/// A row of a producer snapshot: a batch, or without records the producer's last marker. Kafka's snapshots can have a row for a
-/// producer without a batch since its last transaction, whose sequence and offset are -1.
+/// A row of a producer snapshot: a batch, or without records the producer's last marker. Kafka's
+/// snapshots can have a row for a producer without a batch since its last transaction, whose
+/// sequence and offset are -1.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub(crate) struct ProducerItem {

@@ -40,8 +40,8 @@ impl Runs {
     }
 }
 
-/// Checks the index at `path`, and compares it with the segment beside it, if there is one. The file is never synced, so
-/// problems that a broker notices are only notes.
+/// Checks the index at `path`, and compares it with the segment beside it, if there is one. The
+/// file is never synced, so problems that a broker notices are only notes.
 pub(super) fn check(path: &Path, findings: &mut Findings) -> io::Result<()> {
     let mut runs = Runs::open(path)?;
     let mut segment = Segment::open(&path.with_extension("log")).ok();

@@ -1,12 +1,13 @@
-//! Decodes the metadata log and its snapshot: entries with their checksums, and the kinds of their records.
+//! Decodes the metadata log and its snapshot: entries with their checksums, and the kinds of their
+//! records.
 
 use thalweg_broker::cluster::Record;
 
 /// The size of the file header: magic, format, two zero bytes, base index, CRC-32.
 const LOG_HEAD_BYTES: usize = 24;
 
-/// The first format in which an entry contains its time and the entry on which its change was based, and in which a snapshot
-/// identifies its last entry.
+/// The first format in which an entry contains its time and the entry on which its change was
+/// based, and in which a snapshot identifies its last entry.
 const FORMAT_WITH_PLANS: u64 = 2;
 
 /// One entry of the log, or a whole snapshot.
@@ -125,8 +126,8 @@ fn entry(bytes: &[u8], position: usize, format: u64) -> Result<(Entry, usize), &
     Ok((Entry { position, index, term, records }, 8 + length))
 }
 
-/// Whether a valid entry follows after the invalid bytes. Then these were synced before, so they are damage and not a torn
-/// write.
+/// Whether a valid entry follows after the invalid bytes. Then these were synced before, so they
+/// are damage and not a torn write.
 pub(super) fn continues_after(bytes: &[u8], position: usize) -> bool {
     let Ok(format) = log_head(bytes) else { return false };
     let is_good = |at: usize| entry(bytes.get(at..).unwrap_or_default(), at, format).is_ok();

@@ -1,7 +1,8 @@
 //! `thalweg log`: inspects log files without a running broker, and never changes them.
 //!
-//! Owns the decoding of all files that a broker writes, and of Kafka's segments and indexes, and checks that would take too
-//! long at the start of a broker. Never opens a file for writing, takes no lock, and uses no data with a wrong checksum.
+//! Owns the decoding of all files that a broker writes, and of Kafka's segments and indexes, and
+//! checks that would take too long at the start of a broker. Never opens a file for writing, takes
+//! no lock, and uses no data with a wrong checksum.
 
 mod checkpoints;
 mod command;

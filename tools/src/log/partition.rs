@@ -1,6 +1,8 @@
-//! Checks the folder of one partition: the order of its batches across segments, and the indexes that point to them.
+//! Checks the folder of one partition: the order of its batches across segments, and the indexes
+//! that point to them.
 //!
-//! Offsets in Thalweg's logs have no gaps. Kafka's logs may have gaps where compaction has removed records.
+//! Offsets in Thalweg's logs have no gaps. Kafka's logs may have gaps where compaction has removed
+//! records.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -32,9 +34,11 @@ pub(super) struct Partition {
     pub(super) is_native: bool,
     /// The partition in the name of the folder, without which its checksum lists cannot be read.
     pub(super) identity: Option<TopicPartition>,
-    /// Records below this offset were synced. `None` if the recovery point is unknown, or if the last stop was clean.
+    /// Records below this offset were synced. `None` if the recovery point is unknown, or if the
+    /// last stop was clean.
     pub(super) recovery_point: Option<Offset>,
-    /// Records below this offset were deleted. Their bytes remain until their whole segment is deleted.
+    /// Records below this offset were deleted. Their bytes remain until their whole segment is
+    /// deleted.
     pub(super) log_start: Offset,
     /// Whether the folder records each deletion, so that a gap before its first segment is damage.
     pub(super) has_start_mark: bool,
@@ -102,8 +106,8 @@ impl<E> Hints<E> {
         self.wrong + u64::from(self.next.take().is_some()) + self.entries.by_ref().count() as u64
     }
 
-    /// Checks the length of the file, and returns a description of an error. Kafka's index of an active segment has zeros
-    /// after its entries; Thalweg's index ends with its last entry.
+    /// Checks the length of the file, and returns a description of an error. Kafka's index of an
+    /// active segment has zeros after its entries; Thalweg's index ends with its last entry.
     fn trouble(&mut self, is_native: bool) -> Option<String> {
         let half = self.rest % self.entry_bytes;
         let mut troubles = Vec::new();
@@ -309,8 +313,8 @@ impl Check<'_> {
         Ok(count)
     }
 
-    /// Compares the aborted index of the segment that has just ended. A broker rebuilds a missing index, and an index that
-    /// covers more than its segment has, as after a crash.
+    /// Compares the aborted index of the segment that has just ended. A broker rebuilds a missing
+    /// index, and an index that covers more than its segment has, as after a crash.
     fn compare_aborts(&mut self, base: Offset) {
         let path = self.partition.file(base, FileKind::AbortedIndex);
         let index = path.and_then(|path| AbortedFile::decode(&files::read_small(path).ok()?).ok());
@@ -375,7 +379,8 @@ impl Check<'_> {
         let times = here.times.trouble(is_native).map(|what| (&here.times.path, what));
         for (path, what) in index.into_iter().chain(times) {
             let finding = Finding::of_file(path, what);
-            // In the last segment this can be the result of a crash, which the next start of the broker repairs.
+            // In the last segment this can be the result of a crash, which the next start of the
+            // broker repairs.
             let target =
                 if is_last { &mut self.findings.notes } else { &mut self.findings.damages };
             target.push(finding);
@@ -389,8 +394,8 @@ fn is_unused(entries: &[TimeEntry]) -> bool {
 }
 
 impl Here<'_> {
-    /// Drops index entries that point into a damaged range, which is reported already. Entries before the range were
-    /// compared.
+    /// Drops index entries that point into a damaged range, which is reported already. Entries
+    /// before the range were compared.
     fn excuse(&mut self, range: &BadRange, next: Option<Offset>) {
         while self.index.next.is_some_and(|it| u64::from(it.position) < range.to) {
             self.index.advance();
@@ -402,7 +407,8 @@ impl Here<'_> {
         }
     }
 
-    /// Compares the index entries for this batch with it. Entries that point to an earlier position point to no batch.
+    /// Compares the index entries for this batch with it. Entries that point to an earlier position
+    /// point to no batch.
     fn compare_hints(&mut self, found: &Found, is_native: bool) {
         let header = &found.batch.header;
         let offset = |relative: u32| self.base.plus(i64::from(relative));

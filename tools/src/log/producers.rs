@@ -21,7 +21,8 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// The number of records in the batch; 0 for a marker, and in rows that Kafka keeps for a producer without a batch.
+    /// The number of records in the batch; 0 for a marker, and in rows that Kafka keeps for a
+    /// producer without a batch.
     pub(super) fn records(&self) -> i64 {
         if self.last_sequence < 0 { 0 } else { i64::from(self.offset_delta) + 1 }
     }

@@ -1,7 +1,7 @@
 //! Iterates over the batches of a segment, and over the damaged ranges between them.
 //!
-//! After damage, every byte is tried as the start of a batch: the length of a damaged batch cannot be trusted, and one
-//! damaged batch must not hide the valid ones after it.
+//! After damage, every byte is tried as the start of a batch: the length of a damaged batch cannot
+//! be trusted, and one damaged batch must not hide the valid ones after it.
 
 use std::fs::File;
 use std::io;
@@ -174,7 +174,8 @@ impl Segment {
         Ok(())
     }
 
-    /// The position of the next valid batch at or after `from`; the end of the file if there is none.
+    /// The position of the next valid batch at or after `from`; the end of the file if there is
+    /// none.
     fn next_good(&mut self, from: u64) -> io::Result<u64> {
         let header_bytes = u64::try_from(HEADER_BYTES).map_err(io::Error::other)?;
         let mut position = from;

@@ -1,7 +1,7 @@
 //! Compares the aborted index of each segment with the markers of its partition.
 //!
-//! An entry may begin before the first remaining batch of its transaction, or have no batch at all, because deletion and
-//! compaction remove batches without changing the indexes of later segments.
+//! An entry may begin before the first remaining batch of its transaction, or have no batch at all,
+//! because deletion and compaction remove batches without changing the indexes of later segments.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -22,7 +22,8 @@ struct Unended {
 #[derive(Debug, Default)]
 pub(super) struct Transactions {
     producers: HashMap<ProducerId, Unended>,
-    /// The transactions that markers of the current segment have aborted, by the offset and producer of the marker.
+    /// The transactions that markers of the current segment have aborted, by the offset and
+    /// producer of the marker.
     aborted: BTreeMap<(Offset, ProducerId), Unended>,
     /// Whether the current segment has damage, which may hide markers.
     is_damaged: bool,

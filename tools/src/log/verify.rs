@@ -1,4 +1,5 @@
-//! `thalweg log verify`: checks every checksum, record and index entry; if it finds damage, the exit code is 1.
+//! `thalweg log verify`: checks every checksum, record and index entry; if it finds damage, the
+//! exit code is 1.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -119,7 +120,8 @@ fn check_folder(
     partition.check(folder, findings, progress).map_err(failed)
 }
 
-/// Checks a file that has its own checksum. Segments and their indexes are compared later, by partition.
+/// Checks a file that has its own checksum. Segments and their indexes are compared later, by
+/// partition.
 fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
     let what = files::file_type(path);
     let bytes = match what {
@@ -207,7 +209,8 @@ fn whole(content: &Content) -> Result<(), String> {
     content.trouble.clone().map_or(Ok(()), |(_, reason)| Err(reason))
 }
 
-/// An entry is written only after the previous one was synced, so only invalid bytes at the end can be a torn write.
+/// An entry is written only after the previous one was synced, so only invalid bytes at the end can
+/// be a torn write.
 fn check_metadata_log(path: &Path, bytes: &[u8], findings: &mut Findings) {
     if let Some((position, reason)) = metadata::log(bytes).trouble {
         let finding = Finding::of_bytes(path, position as u64, bytes.len() as u64, reason);
@@ -246,7 +249,8 @@ fn check_identity(folder: &Path, name: FolderName, files: &[PathBuf], findings: 
     }
 }
 
-/// The offset from which torn writes are possible: the recovery point, unless the last stop was clean.
+/// The offset from which torn writes are possible: the recovery point, unless the last stop was
+/// clean.
 fn recovery_point(folder: &Path, name: FolderName) -> Option<Offset> {
     let dir = folder.parent()?;
     if dir.join("clean-stop").exists() {

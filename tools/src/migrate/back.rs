@@ -64,7 +64,8 @@ struct Clusters {
     /// Only topics whose whole name matches this regular expression; repeat the option for several
     #[arg(long = "topic", value_name = "PATTERN", value_parser = NamePattern::parse)]
     patterns: Vec<NamePattern>,
-    /// Leave out topics whose whole name matches this regular expression; repeat the option for several
+    /// Leave out topics whose whole name matches this regular expression; repeat the option for
+    /// several
     #[arg(long = "exclude", value_name = "PATTERN", value_parser = NamePattern::parse)]
     excluded: Vec<NamePattern>,
     #[command(flatten)]
@@ -126,7 +127,8 @@ async fn print_starts(
         return console.json(&PartitionList { partitions: &partitions });
     }
     for Returning { topic, partition, start, .. } in partitions.iter().filter(|it| it.start > 0) {
-        // MirrorMaker compares the bytes of the key, and stores the offset of its last copied record.
+        // MirrorMaker compares the bytes of the key, and stores the offset of its last copied
+        // record.
         let key = format!(
             r#"["MirrorSourceConnector",{{"cluster":"{ALIAS}","partition":{partition},"topic":"{topic}"}}]"#
         );

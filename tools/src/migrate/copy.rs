@@ -35,7 +35,8 @@ pub(super) struct CopyArgs {
     /// Show what would be copied, and change nothing
     #[arg(long, conflicts_with = "once")]
     dry_run: bool,
-    /// Keep applying the source's changes of ACLs and quotas, as a standby needs; otherwise they are copied only before the first mirror
+    /// Keep applying the source's changes of ACLs and quotas, as a standby needs; otherwise they
+    /// are copied only before the first mirror
     #[arg(long)]
     follow_access: bool,
     /// Fetch at most this much per second, such as 20MiB

@@ -17,8 +17,8 @@ use crate::stderr::note;
 /// The copier, once it has started.
 pub(super) type Observed = Arc<OnceLock<Copier>>;
 
-/// Serves in the background. Health checks pass while the first mirrors are still being created, but scrapes fail: a copier
-/// that never gets through its start must count as missing.
+/// Serves in the background. Health checks pass while the first mirrors are still being created,
+/// but scrapes fail: a copier that never gets through its start must count as missing.
 pub(super) async fn serve(address: &Address, copier: Observed) -> Result<(), Failure> {
     let bound = TcpListener::bind((address.host.as_str(), address.port)).await;
     let (listener, bound) = bound.and_then(|it| it.local_addr().map(|at| (it, at))).map_err(|error| {

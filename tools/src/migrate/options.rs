@@ -18,7 +18,8 @@ use crate::stderr::note;
 /// The options for the connection to the source.
 #[derive(Debug, Args)]
 pub(super) struct SourceArgs {
-    /// Addresses of the source's brokers, separated by commas (default: `bootstrap.servers` of --from-config)
+    /// Addresses of the source's brokers, separated by commas (default: `bootstrap.servers` of
+    /// --from-config)
     #[arg(long, env = "THALWEG_FROM", value_name = "HOST:PORT[,…]", help_heading = "Source")]
     from: Option<String>,
     /// A `client.properties` with the source's TLS and login, for Java or librdkafka
@@ -68,13 +69,16 @@ enum Skipped {
 /// The options that select topics and other things.
 #[derive(Debug, Args)]
 pub(super) struct ScopeArgs {
-    /// Only topics whose whole name matches this regular expression, and `_schemas`; repeat the option for several
+    /// Only topics whose whole name matches this regular expression, and `_schemas`; repeat the
+    /// option for several
     #[arg(long = "topic", value_name = "PATTERN", value_parser = NamePattern::parse)]
     topics: Vec<NamePattern>,
-    /// Leave out topics whose whole name matches this regular expression; repeat the option for several
+    /// Leave out topics whose whole name matches this regular expression; repeat the option for
+    /// several
     #[arg(long = "exclude", value_name = "PATTERN", value_parser = NamePattern::parse)]
     excluded: Vec<NamePattern>,
-    /// A setting of new mirrors, which is never taken from the source; repeat the option for several
+    /// A setting of new mirrors, which is never taken from the source; repeat the option for
+    /// several
     #[arg(short = 'c', short_alias = 's', long = "config", value_name = "KEY=VALUE", value_parser = setting)]
     settings: Vec<(String, String)>,
     /// Do not fail because of this group's offsets; repeat the option for several

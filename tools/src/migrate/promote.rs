@@ -34,19 +34,22 @@ pub(super) struct PromoteArgs {
     /// The mirrors to promote
     #[arg(value_name = "TOPIC", required_unless_present_any = ["all", "patterns"], add = ArgValueCandidates::new(complete::topics))]
     topics: Vec<String>,
-    /// Also the mirrors whose whole name matches this regular expression; repeat the option for several
+    /// Also the mirrors whose whole name matches this regular expression; repeat the option for
+    /// several
     #[arg(long = "topic", value_name = "PATTERN", value_parser = NamePattern::parse)]
     patterns: Vec<NamePattern>,
     /// Promote all mirrors, unless a topic of the source is neither copied nor excluded
     #[arg(long, conflicts_with_all = ["topics", "patterns"])]
     all: bool,
-    /// Leave the topics behind whose whole name matches this regular expression; repeat the option for several
+    /// Leave the topics behind whose whole name matches this regular expression; repeat the option
+    /// for several
     #[arg(long = "exclude", value_name = "PATTERN", value_parser = NamePattern::parse)]
     excluded: Vec<NamePattern>,
     /// Promote although the source's brokers cannot prove where their logs end
     #[arg(long, conflicts_with = "force")]
     accept_unproven: bool,
-    /// Fail over: promote at once, without asking the source, and lose the records that are not copied
+    /// Fail over: promote at once, without asking the source, and lose the records that are not
+    /// copied
     #[arg(long)]
     force: bool,
     /// Do not ask for confirmation
@@ -55,7 +58,8 @@ pub(super) struct PromoteArgs {
     /// How long to wait until nothing would be lost
     #[arg(long, value_name = "TIME", default_value = "2min", value_parser = values::duration_with_unit)]
     wait: Duration,
-    /// Promote although this group still has members in the source, or other offsets there; repeat the option for several
+    /// Promote although this group still has members in the source, or other offsets there; repeat
+    /// the option for several
     #[arg(long = "exclude-group", value_name = "NAME")]
     excluded_groups: Vec<String>,
     #[command(flatten)]

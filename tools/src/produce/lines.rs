@@ -1,7 +1,8 @@
 //! Reads lines from files or standard input on a separate thread, and passes them on in chunks.
 //!
-//! A chunk contains all complete lines of one read: lines typed on a terminal are passed on at once, and large files in large
-//! chunks. Lines end with LF or CR LF; in a file without any LF, with CR.
+//! A chunk contains all complete lines of one read: lines typed on a terminal are passed on at
+//! once, and large files in large chunks. Lines end with LF or CR LF; in a file without any LF,
+//! with CR.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -68,8 +69,8 @@ impl StopReading {
 impl Input {
     /// Reads these files one after the other; `-`, or an empty list, means standard input.
     ///
-    /// Opens all files first, so that a misspelt name is reported before anything is sent. With `Format::Bytes`, any bytes
-    /// pass through unchanged between the line ends.
+    /// Opens all files first, so that a misspelt name is reported before anything is sent. With
+    /// `Format::Bytes`, any bytes pass through unchanged between the line ends.
     pub(super) fn read(
         files: &[PathBuf],
         shape: &Shape,
@@ -118,8 +119,8 @@ impl Input {
 
 fn open(path: &Path) -> Result<File, Failure> {
     let file = if path == Path::new("-") {
-        // Bypass the buffer of `io::stdin`: when reading is stopped, lines in it would be lost to the next reader of the
-        // pipe.
+        // Bypass the buffer of `io::stdin`: when reading is stopped, lines in it would be lost to
+        // the next reader of the pipe.
         io::stdin().as_fd().try_clone_to_owned().map(File::from)
     } else {
         File::open(path)

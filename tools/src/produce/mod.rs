@@ -1,7 +1,9 @@
-//! `thalweg produce`: publishes each line or row of its input as a record, exactly once and in order, despite failures.
+//! `thalweg produce`: publishes each line or row of its input as a record, exactly once and in
+//! order, despite failures.
 //!
-//! Lines are read on a separate thread and passed to the producer as they arrive. Receipts are checked in the order of the
-//! lines, so that an error names its line. The producer's memory limits the number of records in flight.
+//! Lines are read on a separate thread and passed to the producer as they arrive. Receipts are
+//! checked in the order of the lines, so that an error names its line. The producer's memory limits
+//! the number of records in flight.
 
 mod lines;
 mod options;

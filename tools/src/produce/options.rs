@@ -44,8 +44,8 @@ pub(crate) struct ProduceArgs {
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     topic: String,
 
-    /// A file with one record per line, plain, in UTF-16 or compressed with gzip; may be given several times (default:
-    /// standard input)
+    /// A file with one record per line, plain, in UTF-16 or compressed with gzip; may be given
+    /// several times (default: standard input)
     #[arg(short, long = "file", value_name = "FILE")]
     files: Vec<PathBuf>,
 
@@ -65,7 +65,8 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "NUMBER")]
     csv_skip_lines: Option<u32>,
 
-    /// The decimal mark of the cells that a schema takes as numbers: point or comma (default: each number must show it)
+    /// The decimal mark of the cells that a schema takes as numbers: point or comma (default: each
+    /// number must show it)
     #[arg(long, value_name = "MARK")]
     csv_decimal_mark: Option<DecimalMark>,
 
@@ -77,15 +78,18 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "TEXT", group = "key_source", value_parser = publish::separator)]
     key_separator: Option<String>,
 
-    /// The field of each JSON line, or the column, that becomes the record's key, such as properties.net
+    /// The field of each JSON line, or the column, that becomes the record's key, such as
+    /// properties.net
     #[arg(short, long, value_name = "FIELD", group = "key_source")]
     key_field: Option<FieldPath>,
 
-    /// The field or column that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339
+    /// The field or column that becomes the record's timestamp, in milliseconds or seconds since
+    /// 1970 or in RFC 3339
     #[arg(long, value_name = "FIELD")]
     timestamp_field: Option<FieldPath>,
 
-    /// Encode each value, which is JSON or a row of CSV, with this schema of the cluster's registry (default version: the latest)
+    /// Encode each value, which is JSON or a row of CSV, with this schema of the cluster's registry
+    /// (default version: the latest)
     #[arg(long, value_name = "SUBJECT[@VERSION]", add = ArgValueCandidates::new(complete::subjects))]
     value_schema: Option<VersionName>,
 
@@ -93,8 +97,9 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "SUBJECT[@VERSION]", add = ArgValueCandidates::new(complete::subjects))]
     key_schema: Option<VersionName>,
 
-    /// The Protobuf message of the values, or their record in an Avro union; without --value-schema, that of the keys
-    /// (default: the type that a line of --format json names, or else the first)
+    /// The Protobuf message of the values, or their record in an Avro union; without
+    /// --value-schema, that of the keys (default: the type that a line of --format json names, or
+    /// else the first)
     #[arg(long, value_name = "TYPE")]
     message: Option<String>,
 
@@ -106,7 +111,8 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "TIME", value_parser = values::duration_with_unit, allow_hyphen_values = true)]
     delay: Option<Duration>,
 
-    /// The partition for every record (default: chosen by key; records without a key are spread over all)
+    /// The partition for every record (default: chosen by key; records without a key are spread
+    /// over all)
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
     partition: Option<i32>,
 
@@ -122,7 +128,8 @@ pub(crate) struct ProduceArgs {
     #[arg(short, long, value_enum, default_value = "none")]
     compression: CompressionName,
 
-    /// How long an incomplete batch waits for more records (default: while other batches are in flight)
+    /// How long an incomplete batch waits for more records (default: while other batches are in
+    /// flight)
     #[arg(long, value_name = "TIME", value_parser = values::duration)]
     linger: Option<Duration>,
 
@@ -134,7 +141,8 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "TIME", default_value = "2min", value_parser = crate::wait::parse)]
     delivery_timeout: Duration,
 
-    /// Publish all lines or none, in one transaction with this transactional id; fences any other producer with the id
+    /// Publish all lines or none, in one transaction with this transactional id; fences any other
+    /// producer with the id
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     transaction: Option<String>,
 
@@ -240,7 +248,8 @@ impl ProduceArgs {
         let result = run.all(signals).await;
         let counts = run.end();
         if result.is_err() {
-            // If the abort fails, the transaction's timeout or the next producer with this id ends it.
+            // If the abort fails, the transaction's timeout or the next producer with this id ends
+            // it.
             drop(tokio::time::timeout(self.connect.timeout, transaction.abort()).await);
             console.note(&format!("nothing was committed to {topic}"));
             return result;
@@ -282,7 +291,8 @@ impl ProduceArgs {
             .compression(self.compression.into())
             .record_bytes_max(publish::record_bytes_max(topic, self.is_compressed()))
             .delivery_timeout(self.delivery_timeout)
-            // While the broker is down, the producer's memory is full. Wait for free memory as long as for a delivery.
+            // While the broker is down, the producer's memory is full. Wait for free memory as long
+            // as for a delivery.
             .send_timeout(self.delivery_timeout);
         if let Some(linger) = self.linger {
             builder = builder.linger(linger);

@@ -16,7 +16,8 @@ use crate::stderr;
 /// The interval between two checks of the number of delivered records.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Time without a delivery after which a message is printed; it is repeated each time this time has doubled.
+/// Time without a delivery after which a message is printed; it is repeated each time this time has
+/// doubled.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// How the user can follow the progress.
@@ -83,7 +84,8 @@ impl Progress {
         }
     }
 
-    /// Awaits `waiting`, and meanwhile updates the display. `oldest` is the first record without a receipt.
+    /// Awaits `waiting`, and meanwhile updates the display. `oldest` is the first record without a
+    /// receipt.
     pub(super) async fn during<T>(
         &mut self,
         oldest: Option<LinePosition>,

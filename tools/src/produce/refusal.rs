@@ -9,7 +9,8 @@ pub(super) fn culprit(error: &SendError) -> Option<u32> {
     rest.split_once(':')?.0.parse().ok()
 }
 
-/// Whether this receipt belongs to the record with index `place` in the batch that failed with `error`.
+/// Whether this receipt belongs to the record with index `place` in the batch that failed with
+/// `error`.
 pub(super) fn is_of(receipt: &Receipt, place: u32, error: &SendError) -> bool {
     let failed = receipt.try_get().and_then(Result::err);
     receipt.index_in_batch() == place

@@ -19,8 +19,8 @@ pub(super) fn open(source: Box<dyn Read + Send>, shape: &Shape) -> io::Result<Ta
     shape.table(BufReader::with_capacity(READ_BYTES, decoded(source)?))
 }
 
-/// Finds a row of a regular file that is malformed, or that the topic would refuse, before any row is sent. `source` reads
-/// that file, which is rewound afterwards.
+/// Finds a row of a regular file that is malformed, or that the topic would refuse, before any row
+/// is sent. `source` reads that file, which is rewound afterwards.
 pub(super) fn check(
     mut file: &File,
     source: Box<dyn Read + Send>,
@@ -38,8 +38,8 @@ pub(super) fn check(
     file.seek(SeekFrom::Start(start)).map(drop)
 }
 
-/// Adds rows to an empty chunk until it has `bytes_min` bytes. Returns whether more rows may follow. After an error, the chunk
-/// has the rows before it.
+/// Adds rows to an empty chunk until it has `bytes_min` bytes. Returns whether more rows may
+/// follow. After an error, the chunk has the rows before it.
 pub(super) fn fill(
     piece: &mut Piece,
     table: &mut Table<Text>,

@@ -46,14 +46,15 @@ impl<'a, S: Sink> Run<'a, S> {
         Self { shape, rules, input, sink, waiting, counts, progress }
     }
 
-    /// Publishes all lines and waits for all receipts. The first signal stops reading the input, the second ends the run at
-    /// once. In a transaction, the first signal ends the run.
+    /// Publishes all lines and waits for all receipts. The first signal stops reading the input,
+    /// the second ends the run at once. In a transaction, the first signal ends the run.
     pub(super) async fn all(&mut self, mut signals: EndSignals) -> Result<(), Failure> {
         let stopper = self.input.stopper();
         let mut publishing = pin!(self.publish());
         let signal = tokio::select! {
             result = &mut publishing => {
-                // Ctrl-C also ends the writer of a pipe. A transaction must not take that for the end of its input.
+                // Ctrl-C also ends the writer of a pipe. A transaction must not take that for the
+                // end of its input.
                 if S::KEEPS_DELIVERED || !signals.has_arrived() {
                     return result;
                 }

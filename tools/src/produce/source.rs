@@ -1,7 +1,7 @@
 //! A file or pipe whose reading another thread can stop.
 //!
-//! Only the reading thread decides that the input has ended, and only between two reads. So every byte that has left the pipe
-//! reaches the caller, however long that thread waits for a core.
+//! Only the reading thread decides that the input has ended, and only between two reads. So every
+//! byte that has left the pipe reaches the caller, however long that thread waits for a core.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -14,7 +14,8 @@ use rustix::io::retry_on_intr;
 /// The interval at which a source without input checks whether it was stopped.
 const STOP_CHECK: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 
-/// The error with which a stopped source ends. An ordinary end would make an incomplete line count as the last line.
+/// The error with which a stopped source ends. An ordinary end would make an incomplete line count
+/// as the last line.
 #[derive(Debug, thiserror::Error)]
 #[error("reading was stopped")]
 pub(super) struct Stopped;
@@ -25,7 +26,8 @@ impl Stopped {
     }
 }
 
-/// After a stop, reads only to the end of the current line, so that the next reader of a pipe starts with a complete line.
+/// After a stop, reads only to the end of the current line, so that the next reader of a pipe
+/// starts with a complete line.
 pub(super) struct Source {
     file: File,
     is_stopped: Arc<AtomicBool>,

@@ -36,8 +36,8 @@ impl Reminder {
     }
 }
 
-/// Adds no option; it only looks at the option `--timeout` of the same command. It must precede the field with that option,
-/// because parsing a field removes its matches.
+/// Adds no option; it only looks at the option `--timeout` of the same command. It must precede the
+/// field with that option, because parsing a field removes its matches.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TimeoutSource {
     pub(super) is_given: bool,

@@ -63,13 +63,15 @@ struct SharedArgs {
     /// The most deliveries of a record; 0 is unlimited (a new queue: 5)
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(..=32_767), allow_negative_numbers = true)]
     attempts: Option<u16>,
-    /// The time in which a worker must acknowledge a record or renew its lock, from 1s to 12h (a new queue: 30s)
+    /// The time in which a worker must acknowledge a record or renew its lock, from 1s to 12h (a
+    /// new queue: 30s)
     #[arg(long, value_name = "TIME")]
     lock: Option<String>,
     /// The delay after the first failed attempt; it doubles with each attempt (a new queue: 1s)
     #[arg(long, value_name = "TIME")]
     backoff: Option<String>,
-    /// The topic for records that are rejected or out of attempts; it is created if necessary (a new queue: dlq.GROUP)
+    /// The topic for records that are rejected or out of attempts; it is created if necessary (a
+    /// new queue: dlq.GROUP)
     #[arg(long, value_name = "TOPIC", value_parser = NonEmptyStringValueParser::new())]
     dead_letter_topic: Option<String>,
     /// Drop records that are rejected or out of attempts

@@ -22,7 +22,8 @@ const DESCRIBE_HELP: &str =
 #[derive(Debug, Subcommand)]
 #[command(after_help = IS_GROUP)]
 pub(crate) enum QueueCommand {
-    /// Create a queue and its dead-letter topic, or turn a consumer group without members into a queue
+    /// Create a queue and its dead-letter topic, or turn a consumer group without members into a
+    /// queue
     ///
     /// A new queue reads only committed records, and copies records into their dead letters, unless
     /// --config names these settings. A consumer group keeps its offsets. Settings that were stored
@@ -34,7 +35,8 @@ pub(crate) enum QueueCommand {
     Alter(AlterArgs),
     /// List all queues, with their status and lag
     List(ListArgs),
-    /// Show the workers and the settings of a queue, its unfinished jobs by state, and why it is behind
+    /// Show the workers and the settings of a queue, its unfinished jobs by state, and why it is
+    /// behind
     #[command(after_help = DESCRIBE_HELP, mut_arg("groups", |arg| queue_name(arg, "The queues")))]
     Describe(DescribeArgs),
     /// Delete a queue without workers; its topics and its settings stay

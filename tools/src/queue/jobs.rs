@@ -87,7 +87,8 @@ struct Chosen {
     topic: Option<String>,
     #[command(flatten)]
     target: Target,
-    /// The jobs as `thalweg queue jobs` prints them, such as mails:0/17; with only one topic also 0/17
+    /// The jobs as `thalweg queue jobs` prints them, such as mails:0/17; with only one topic also
+    /// 0/17
     #[arg(value_name = "JOB", required_unless_present = "key", help_heading = None)]
     jobs: Vec<String>,
 }

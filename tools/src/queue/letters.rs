@@ -51,7 +51,8 @@ pub(crate) struct RedriveArgs {
     dry_run: bool,
     #[command(flatten)]
     target: Target,
-    /// The letters as `thalweg queue letters` prints them, such as 0/17, or ranges, such as 0/17-42 and 0/17-
+    /// The letters as `thalweg queue letters` prints them, such as 0/17, or ranges, such as 0/17-42
+    /// and 0/17-
     #[arg(value_name = "LETTER", required_unless_present = "all", help_heading = None)]
     letters: Vec<String>,
 }
@@ -118,7 +119,8 @@ impl RedriveArgs {
             bar.reset();
             bar.set_message("redriving jobs");
             let admin = client.admin();
-            // An interrupted redrive still reports, because a repetition does not name the stranded letters again.
+            // An interrupted redrive still reports, because a repetition does not name the stranded
+            // letters again.
             let mut signals = EndSignals::watch()?;
             tokio::select! {
                 biased;

@@ -12,15 +12,16 @@ use crate::console::Console;
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches of a command")]
 pub(crate) struct AttachArgs {
-    /// Write to the store from now on; any other cluster with this store stops its uploads (default: only read the store, as
-    /// in a drill)
+    /// Write to the store from now on; any other cluster with this store stops its uploads
+    /// (default: only read the store, as in a drill)
     #[arg(long)]
     take_over: bool,
-    /// Keep this cluster's own lists of objects, although the newest catalog is unknown, damaged or missing; for an original
-    /// whose store another cluster has taken over
+    /// Keep this cluster's own lists of objects, although the newest catalog is unknown, damaged or
+    /// missing; for an original whose store another cluster has taken over
     #[arg(long)]
     ignore_catalog: bool,
-    /// Accept that records which still exist are replaced or hidden (default: refuse, and name their offsets)
+    /// Accept that records which still exist are replaced or hidden (default: refuse, and name
+    /// their offsets)
     #[arg(long)]
     discard_local: bool,
     /// Continue from this catalog of `thalweg remote catalogs` (default: the newest)

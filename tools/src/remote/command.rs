@@ -15,11 +15,13 @@ use crate::runtime::runtime;
 pub(crate) enum RemoteCommand {
     /// Show the store, the age of its catalog, and the size and backlog of each tiered topic
     Status(StatusArgs),
-    /// Check the objects and the catalogs in the store; the exit code is 1 if any is damaged, missing or not checked
+    /// Check the objects and the catalogs in the store; the exit code is 1 if any is damaged,
+    /// missing or not checked
     Verify(VerifyArgs),
     /// List the catalogs in the store, from which an attach can continue
     Catalogs(CatalogsArgs),
-    /// Continue the tiered topics from the store: after a recovery or a restore, or in a new cluster
+    /// Continue the tiered topics from the store: after a recovery or a restore, or in a new
+    /// cluster
     Attach(AttachArgs),
 }
 

@@ -21,7 +21,8 @@ pub(crate) struct VerifyArgs {
     /// The topic (default: all tiered topics)
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     topic: Option<String>,
-    /// Read and check every byte, and not only the trailer of each object; a step may then take 1min, or --timeout
+    /// Read and check every byte, and not only the trailer of each object; a step may then take
+    /// 1min, or --timeout
     #[arg(long)]
     records: bool,
     #[command(flatten)]

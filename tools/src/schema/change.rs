@@ -16,7 +16,8 @@ use crate::console::Console;
 /// Options of `thalweg schema set`.
 #[derive(Debug, Args)]
 pub(crate) struct SetArgs {
-    /// The subject (default: the whole registry, whose settings apply to subjects without their own)
+    /// The subject (default: the whole registry, whose settings apply to subjects without their
+    /// own)
     #[arg(value_parser = NonEmptyStringValueParser::new(), add = ArgValueCandidates::new(complete::subjects))]
     subject: Option<String>,
     /// The check of each new version
@@ -25,7 +26,8 @@ pub(crate) struct SetArgs {
     /// The rules of that check for JSON Schema
     #[arg(long, value_enum, value_name = "POLICY", ignore_case = true)]
     json_policy: Option<JsonPolicy>,
-    /// Normalize the schemas that are registered or looked up, as normalize.schemas of a serializer does
+    /// Normalize the schemas that are registered or looked up, as normalize.schemas of a serializer
+    /// does
     #[arg(long, value_enum, value_name = "SWITCH", ignore_case = true)]
     normalize: Option<Switch>,
     /// Refuse a new Avro schema with a default that does not fit its field

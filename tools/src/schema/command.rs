@@ -17,11 +17,13 @@ pub(crate) enum SchemaCommand {
     List(ListArgs),
     /// Show a version of a subject, or the schema with an id
     Show(ShowArgs),
-    /// Register a file as the next version of a subject, and a Protobuf file's imports as its references
+    /// Register a file as the next version of a subject, and a Protobuf file's imports as its
+    /// references
     Add(AddArgs),
     /// Check whether a subject would take a file; the exit code is 1 if not
     Check(AddArgs),
-    /// Set or show the compatibility level, the policies and the mode of a subject, or of the whole registry
+    /// Set or show the compatibility level, the policies and the mode of a subject, or of the whole
+    /// registry
     Set(SetArgs),
     /// Delete a subject or one of its versions
     Delete(DeleteArgs),

@@ -19,11 +19,12 @@ pub(super) struct SchemaFiles {
     /// The format (default: Avro for .avsc, Protobuf for .proto, JSON Schema for .json)
     #[arg(long, value_enum)]
     format: Option<FormatName>,
-    /// A registered schema that the file uses under this name; may be given several times (default version: the latest)
+    /// A registered schema that the file uses under this name; may be given several times (default
+    /// version: the latest)
     #[arg(long = "reference", value_name = "NAME=SUBJECT[@VERSION]", value_parser = schemas::reference)]
     references: Vec<(String, VersionName)>,
-    /// A folder with the imports of a Protobuf file, each of which gets its path as its subject; may be given several times
-    /// (default: the file's folder, then the current folder)
+    /// A folder with the imports of a Protobuf file, each of which gets its path as its subject;
+    /// may be given several times (default: the file's folder, then the current folder)
     #[arg(short = 'I', long = "import-path", value_name = "FOLDER")]
     import_paths: Vec<PathBuf>,
 }

@@ -33,7 +33,8 @@ pub(crate) struct InitArgs {
     #[arg(long, required = true, value_name = "HOST[:PORT],…", value_delimiter = ',', value_parser = host)]
     hosts: Vec<Host>,
 
-    /// The path that each broker's folder will have on its machine, such as /etc/thalweg (default: the path that it has here)
+    /// The path that each broker's folder will have on its machine, such as /etc/thalweg (default:
+    /// the path that it has here)
     #[arg(long, value_name = "FOLDER")]
     install_dir: Option<PathBuf>,
 
@@ -41,7 +42,8 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "NUMBER", default_value_t = CERTIFICATE_DAYS, value_parser = value_parser!(u32).range(1..=3650))]
     days: u32,
 
-    /// The name of the admin's context, which replaces a context of that name (default: the folder's name, if it is free)
+    /// The name of the admin's context, which replaces a context of that name (default: the
+    /// folder's name, if it is free)
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
 

@@ -1,4 +1,5 @@
-//! `thalweg security`: creates and renews the files that secure a cluster, and shows how secure it is.
+//! `thalweg security`: creates and renews the files that secure a cluster, and shows how secure it
+//! is.
 //!
 //! Owns the layout of the folder with CA, certificates, cluster secret and admin password, which
 //! `thalweg serve --secure` uses, too.

@@ -1,4 +1,5 @@
-//! `thalweg security status`: the modes of each broker, and the clients that stricter modes would lock out.
+//! `thalweg security status`: the modes of each broker, and the clients that stricter modes would
+//! lock out.
 
 use clap::Args;
 use serde::Serialize;

@@ -6,8 +6,8 @@ use std::path::Path;
 use thalweg_broker::config::{Address, BrokerConfig, Protocol, TlsMode};
 use thalweg_operations::values::shell_word;
 
-/// Returns the command, or says what is missing. Without a secret, brokers accept each other over loopback only.
-/// `secure` is the folder of `--secure`.
+/// Returns the command, or says what is missing. Without a secret, brokers accept each other over
+/// loopback only. `secure` is the folder of `--secure`.
 pub(super) fn command(
     config: &BrokerConfig,
     listen: &[SocketAddr],
@@ -49,7 +49,8 @@ pub(super) fn command(
     }
 }
 
-/// The options that give another machine listeners like those of this broker. Their number and order must be the same.
+/// The options that give another machine listeners like those of this broker. Their number and
+/// order must be the same.
 fn same_listeners(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
     let listeners = config.listeners.iter().zip(listen).map(|(listener, bound)| {
         let port = listener.advertised_at(bound.port()).port;

@@ -1,5 +1,5 @@
-//! Lets several brokers run on one machine without configuration: each one that joins another there gets its own folder and
-//! ports.
+//! Lets several brokers run on one machine without configuration: each one that joins another there
+//! gets its own folder and ports.
 //!
 //! ```text
 //! thalweg serve                          ./thalweg-data     127.0.0.1:9092   metrics on 9644
@@ -7,16 +7,18 @@
 //! thalweg serve --join 127.0.0.1:9092    ./thalweg-data-3   127.0.0.1:9094   metrics on 9646
 //! ```
 //!
-//! Three new brokers with the list `127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094` get the same folders and ports.
+//! Three new brokers with the list `127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094` get the same
+//! folders and ports.
 //!
-//! A broker takes the first defaults whose ports and folder are free. So a broker that restarts after a kill finds its own
-//! folder again, and two that start at the same time never share one.
+//! A broker takes the first defaults whose ports and folder are free. So a broker that restarts
+//! after a kill finds its own folder again, and two that start at the same time never share one.
 
 /// The ports of the broker that forms the cluster.
 const FIRST_PORT: u16 = 9092;
 const FIRST_HTTP_PORT: u16 = 9644;
 
-/// Maximum number of brokers on one machine that get such defaults, including the first. Further ones need explicit settings.
+/// Maximum number of brokers on one machine that get such defaults, including the first. Further
+/// ones need explicit settings.
 const INSTANCES_MAX: u16 = 32;
 
 /// Default values for three settings, each with its key.
@@ -29,7 +31,8 @@ pub(super) fn candidates(join: Option<&str>) -> impl Iterator<Item = InstanceDef
         matches!(host, "127.0.0.1" | "localhost" | "[::1]")
     };
     let joins_here = join.is_some_and(|join| join.split(',').all(is_here));
-    // A single address is that of a broker that runs. With several, all brokers may be new and have the same list.
+    // A single address is that of a broker that runs. With several, all brokers may be new and have
+    // the same list.
     let is_first = |address: &str| address.trim().ends_with(&format!(":{FIRST_PORT}"));
     let has_first = join.is_some_and(|join| join.contains(',') && join.split(',').any(is_first));
     (u16::from(!has_first)..INSTANCES_MAX).take_while(move |_| joins_here).map(defaults_of)

@@ -1,21 +1,23 @@
-//! The memory limit of this process's control group, which a container or a service of systemd may have.
+//! The memory limit of this process's control group, which a container or a service of systemd may
+//! have.
 
 use std::fs;
 use std::path::Path;
 
 use thalweg_broker::base::ByteSize;
 
-/// The limit; `None` on systems without control groups. Version 1 writes "no limit" as a number near 2^63.
+/// The limit; `None` on systems without control groups. Version 1 writes "no limit" as a number
+/// near 2^63.
 pub(super) fn memory_limit() -> Option<ByteSize> {
     let memberships = fs::read_to_string("/proc/self/cgroup").ok()?;
     lowest_limit(&memberships, Path::new("/sys/fs/cgroup"))
 }
 
-/// The lowest limit of the process's group and of its ancestors. `memberships` has a line `ID:CONTROLLERS:PATH` for each
-/// hierarchy.
+/// The lowest limit of the process's group and of its ancestors. `memberships` has a line
+/// `ID:CONTROLLERS:PATH` for each hierarchy.
 ///
-/// A container may see its path on the host, but have its own group mounted as the root. The root is an ancestor of every
-/// path, so that case needs no rule of its own.
+/// A container may see its path on the host, but have its own group mounted as the root. The root
+/// is an ancestor of every path, so that case needs no rule of its own.
 fn lowest_limit(memberships: &str, mounted_at: &Path) -> Option<ByteSize> {
     let limit_in = |line: &str| {
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;

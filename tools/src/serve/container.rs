@@ -1,14 +1,15 @@
 //! `thalweg serve --container`: defaults with which a broker in a container needs no setting.
 //!
-//! A client connects to the address that the broker advertises, and the host and other containers know a container by different
-//! addresses. So each has a listener:
+//! A client connects to the address that the broker advertises, and the host and other containers
+//! know a container by different addresses. So each has a listener:
 //!
 //! ```text
 //! other containers   port 29092   advertises the container's host name
 //! the host           port 9092    advertises 127.0.0.1:9092, or the address of --advertise
 //! ```
 //!
-//! The image does not set these values as variables, because variables would override a mounted configuration file.
+//! The image does not set these values as variables, because variables would override a mounted
+//! configuration file.
 
 use std::net::SocketAddr;
 
@@ -19,7 +20,8 @@ use crate::mounts;
 const INTERNAL_PORT: u16 = 29092;
 const PUBLISHED_PORT: u16 = 9092;
 
-/// A subfolder of the volume, whose root also holds `lost+found`, contexts and the files of `--secure`.
+/// A subfolder of the volume, whose root also holds `lost+found`, contexts and the files of
+/// `--secure`.
 const DATA_DIR: &str = "/var/lib/thalweg/data";
 
 /// The settings that `--container` stands for, in a container with this host name.
@@ -31,7 +33,8 @@ pub(super) fn defaults(host_name: &str) -> [(&'static str, String); 3] {
     ]
 }
 
-/// Both listeners. The internal listener is the first, because brokers try each other's addresses in order.
+/// Both listeners. The internal listener is the first, because brokers try each other's addresses
+/// in order.
 pub(super) fn listeners(host_name: &str, published: &Address) -> String {
     // The kernel accepts any text as a host name.
     let internal = format!("{host_name}:{INTERNAL_PORT}").parse();
@@ -41,7 +44,8 @@ pub(super) fn listeners(host_name: &str, published: &Address) -> String {
     )
 }
 
-/// Warns of data folders that end with the container. Compose files for Kafka often name a folder in `/tmp`.
+/// Warns of data folders that end with the container. Compose files for Kafka often name a folder
+/// in `/tmp`.
 pub(super) fn check_volumes(config: &BrokerConfig) {
     for folder in &config.data_dirs {
         let file_system = mounts::file_system(folder).unwrap_or_default();
@@ -55,8 +59,8 @@ pub(super) fn check_volumes(config: &BrokerConfig) {
     }
 }
 
-/// A line of the announcement with the advertised addresses. The broker cannot see on which port it is published, and a client
-/// that gets a wrong address only reports that it cannot connect.
+/// A line of the announcement with the advertised addresses. The broker cannot see on which port it
+/// is published, and a client that gets a wrong address only reports that it cannot connect.
 pub(super) fn introduce(config: &BrokerConfig, bound: &[SocketAddr]) -> String {
     let listeners = config.listeners.iter().zip(bound);
     let advertised: Vec<String> =

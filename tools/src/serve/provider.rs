@@ -1,4 +1,5 @@
-//! Lets the console reach the OIDC provider through its broker, which has the CAs and the client's secret.
+//! Lets the console reach the OIDC provider through its broker, which has the CAs and the client's
+//! secret.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Reports the state of the broker to systemd, for a unit with `Type=notify`. Does nothing without `NOTIFY_SOCKET`.
+//! Reports the state of the broker to systemd, for a unit with `Type=notify`. Does nothing without
+//! `NOTIFY_SOCKET`.
 
 use sd_notify::NotifyState::{self, Ready, Status, Stopping};
 

@@ -1,6 +1,7 @@
 //! Chooses the layout of a table: which columns are side by side, and their widths. Pure.
 //!
-//! If a table is too wide for the terminal, these steps are taken one after the other until it fits:
+//! If a table is too wide for the terminal, these steps are taken one after the other until it
+//! fits:
 //!
 //! 1. smaller gaps, column names on several lines, short texts, no empty columns;
 //! 2. remarks below their row;

@@ -1,6 +1,7 @@
 //! The state of the view: the newest figures, and the user's selections.
 //!
-//! Pure: reads no clock and sends no requests. While no broker answers, the last figures stay and are marked as old.
+//! Pure: reads no clock and sends no requests. While no broker answers, the last figures stay and
+//! are marked as old.
 
 use std::time::Duration;
 
@@ -44,7 +45,8 @@ pub(super) struct Model {
     pub(super) is_typing: bool,
     /// The column to sort by, and whether the order is reversed.
     pub(super) sort: (usize, bool),
-    /// The identity of the selected row, so that the row stays selected when new figures change the order.
+    /// The identity of the selected row, so that the row stays selected when new figures change the
+    /// order.
     chosen: Option<String>,
     pub(super) has_quit: bool,
     shows_internal: bool,
@@ -69,7 +71,8 @@ impl Model {
         self.monitor.apply(result);
     }
 
-    /// The tables of the current page, filtered and sorted. For an open group, the table of its members comes first.
+    /// The tables of the current page, filtered and sorted. For an open group, the table of its
+    /// members comes first.
     pub(super) fn page(&self) -> Page {
         let mut page = match &self.route {
             Route::Topics => pages::topics(&self.monitor.figures, self.shows_internal),

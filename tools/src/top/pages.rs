@@ -29,7 +29,8 @@ pub(super) struct Column {
 }
 
 impl Column {
-    /// Whether the column contains numbers. These are right-aligned, and sorted in descending order.
+    /// Whether the column contains numbers. These are right-aligned, and sorted in descending
+    /// order.
     pub(super) const fn is_number(self) -> bool {
         self.width > 0
     }
@@ -43,7 +44,8 @@ pub(super) struct Page {
 }
 
 impl Page {
-    /// Whether its texts are useless when they are shortened, as those about brokers are. The last columns are omitted instead.
+    /// Whether its texts are useless when they are shortened, as those about brokers are. The last
+    /// columns are omitted instead.
     pub(super) fn keeps_texts_whole(&self) -> bool {
         self.columns.iter().any(|column| column.head == "address")
     }

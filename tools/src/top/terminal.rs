@@ -22,7 +22,8 @@ const TICK: Duration = Duration::from_secs(1);
 /// How often the thread that reads keys checks whether it should end.
 const KEYS_WAIT: Duration = Duration::from_millis(100);
 
-/// Restores the terminal when it is dropped. After a panic the hook of `try_init` does it before the message is printed.
+/// Restores the terminal when it is dropped. After a panic the hook of `try_init` does it before
+/// the message is printed.
 struct Restore;
 
 impl Drop for Restore {
@@ -63,7 +64,8 @@ pub(super) async fn show(
     Ok(())
 }
 
-/// Panics if a test requests it: only with a real terminal can a test check that a panic restores it.
+/// Panics if a test requests it: only with a real terminal can a test check that a panic restores
+/// it.
 #[cfg(feature = "defects")]
 fn break_when_told(model: &Model) {
     if model.monitor.sampled_at.is_some() {

@@ -139,7 +139,8 @@ fn moves_and_skew_are_shown() {
     assert!(lines[6].ends_with("broker 4 is down"), "{lines:#?}");
 }
 
-/// A model with two samples, taken two seconds apart, of these topics: name, first log end and second log end.
+/// A model with two samples, taken two seconds apart, of these topics: name, first log end and
+/// second log end.
 fn model(topics: &[(&str, i64, i64)]) -> Model {
     let ids: Vec<TopicId> = topics.iter().map(|_| TopicId::random()).collect();
     let mut model = Model::new();
@@ -208,8 +209,8 @@ fn a_screen_of_80_by_24_shows_rates_and_says_what_it_cut() {
     assert!(screen(&model, 3, 120, 40)[5].starts_with(long));
 }
 
-/// Regression test: the selection used to be a position in the table. When rates changed the order, Enter opened another
-/// topic.
+/// Regression test: the selection used to be a position in the table. When rates changed the order,
+/// Enter opened another topic.
 #[test]
 fn what_was_chosen_stays_chosen_when_the_order_changes() {
     let mut model = model(&[("first", 0, 30), ("second", 0, 20), ("third", 0, 10)]);
@@ -269,7 +270,8 @@ fn said(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<String> {
     told.cloned().collect()
 }
 
-/// Regression test: only the first reason used to be shown, and only of shards, which hid the reasons of partitions.
+/// Regression test: only the first reason used to be shown, and only of shards, which hid the
+/// reasons of partitions.
 #[test]
 fn unknown_groups_are_counted_by_cause() {
     let loading = ErrorCode::CoordinatorLoading;

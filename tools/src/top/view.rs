@@ -173,7 +173,8 @@ fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &
     frame.render_stateful_widget(table, area, &mut TableState::new().with_selected(chosen));
 }
 
-/// The number of columns that fit. In a narrow window the last ones are omitted, so that the others stay readable.
+/// The number of columns that fit. In a narrow window the last ones are omitted, so that the others
+/// stay readable.
 fn fitting(page: &Page, width: u16) -> usize {
     let mut left = width;
     let fits = |(at, column): &(usize, &Column)| {

@@ -18,10 +18,12 @@ pub(crate) struct AlterArgs {
     /// The topic's name; 'payments.*' stands for all topics with this prefix
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     name: String,
-    /// The new number of partitions; it can only grow, and many keys then belong to other partitions
+    /// The new number of partitions; it can only grow, and many keys then belong to other
+    /// partitions
     #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..), allow_negative_numbers = true)]
     partitions: Option<i32>,
-    /// The new number of replicas of each partition; new ones are copied in the background. With auto, it grows with the cluster
+    /// The new number of replicas of each partition; new ones are copied in the background. With
+    /// auto, it grows with the cluster
     #[arg(short, long, value_name = "COUNT", allow_negative_numbers = true)]
     replication_factor: Option<Factor>,
     /// A setting to change, such as retention.ms=7d
@@ -33,7 +35,8 @@ pub(crate) struct AlterArgs {
     /// Only check whether the change is possible
     #[arg(long, visible_alias = "dry-run")]
     validate: bool,
-    /// Do not ask for confirmation on a terminal if the change deletes records or copies of them, or lets the jobs of a key overtake each other
+    /// Do not ask for confirmation on a terminal if the change deletes records or copies of them,
+    /// or lets the jobs of a key overtake each other
     #[arg(short, long, conflicts_with = "validate")]
     yes: bool,
     #[command(flatten)]
@@ -85,7 +88,8 @@ impl AlterArgs {
         if let Some(factor) =
             self.replication_factor.filter(|_| !self.validate && !console.is_json())
         {
-            // The change is complete, so ignore errors and leave out details that are not available.
+            // The change is complete, so ignore errors and leave out details that are not
+            // available.
             let described = admin.describe_topic(name).await.ok();
             console.line(&new_factor(name, factor, described.as_ref()))?;
         }

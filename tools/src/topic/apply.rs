@@ -1,4 +1,5 @@
-//! `thalweg topic apply`: creates and changes topics to match a file. Shows the differences first, and asks for confirmation.
+//! `thalweg topic apply`: creates and changes topics to match a file. Shows the differences first,
+//! and asks for confirmation.
 
 use std::path::PathBuf;
 

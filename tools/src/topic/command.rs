@@ -24,7 +24,8 @@ pub(crate) enum TopicCommand {
     Describe(DescribeArgs),
     /// Add partitions, change settings or the number of replicas
     Alter(AlterArgs),
-    /// Create and change topics to match a file; shows the differences first, and never deletes a topic
+    /// Create and change topics to match a file; shows the differences first, and never deletes a
+    /// topic
     Apply(ApplyArgs),
     /// Compact a topic now, so that only the last record of each key remains
     Compact(CompactArgs),

@@ -1,4 +1,5 @@
-//! `thalweg topic describe`: shows partitions with offsets and sizes, and settings with their source.
+//! `thalweg topic describe`: shows partitions with offsets and sizes, and settings with their
+//! source.
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;

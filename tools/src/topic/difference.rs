@@ -39,7 +39,8 @@ const PARTITIONS: &str = "partitions";
 const REPLICAS: &str = "replication_factor";
 
 impl Difference {
-    /// Compares the requested topic with the existing one. The error describes an impossible change.
+    /// Compares the requested topic with the existing one. The error describes an impossible
+    /// change.
     pub(super) fn of(wanted: &WantedTopic, found: Option<&DescribedTopic>) -> Result<Self, String> {
         let count = found.map(|topic| topic.partitions.len());
         if let (Some(count), Some(partitions)) = (count, wanted.partitions)
@@ -116,7 +117,8 @@ impl Difference {
     }
 }
 
-/// The value of a setting. A `flush.messages` that is not set, or was stored as `durability`, is not described.
+/// The value of a setting. A `flush.messages` that is not set, or was stored as `durability`, is
+/// not described.
 fn value_of(topic: &DescribedTopic, key: &str) -> Option<String> {
     let described = |key: &str| topic.configs.iter().find(|config| config.key == key);
     match described(key) {

@@ -1,6 +1,7 @@
 //! `thalweg topic`: create, list, describe, change and delete topics, and delete old records.
 //!
-//! Owns the options and the output of these commands. Only the broker decides which topics and settings are valid.
+//! Owns the options and the output of these commands. Only the broker decides which topics and
+//! settings are valid.
 
 mod alter;
 pub(crate) mod apply;

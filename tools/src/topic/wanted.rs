@@ -97,7 +97,8 @@ fn parse(text: &str) -> Result<Vec<WantedTopic>, String> {
     }
     Ok(topics)
 }
-/// Flattens nested tables: TOML reads `retention.ms = 1` as a table within a table, but `"retention.ms" = 1` as one key.
+/// Flattens nested tables: TOML reads `retention.ms = 1` as a table within a table, but
+/// `"retention.ms" = 1` as one key.
 fn flatten<'a>(prefix: &str, table: &'a Table) -> Vec<(String, &'a Value)> {
     let settings = table.iter().flat_map(|(key, value)| {
         let name = format!("{prefix}{key}");

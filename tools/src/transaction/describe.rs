@@ -39,7 +39,8 @@ impl DescribeArgs {
     }
 }
 
-/// A partition without a leader may be the reason why the transaction does not end, so it does not fail the command.
+/// A partition without a leader may be the reason why the transaction does not end, so it does not
+/// fail the command.
 async fn ends(admin: &Admin, at: &TransactionPartition) -> Ends {
     let Ok(stable) = admin.last_stable_offset(&at.topic, at.partition).await else {
         return Ends::default();

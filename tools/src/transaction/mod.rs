@@ -1,4 +1,5 @@
-//! `thalweg transaction`: lists and describes transactional ids, and aborts their open transactions.
+//! `thalweg transaction`: lists and describes transactional ids, and aborts their open
+//! transactions.
 //!
 //! Owns the options and the output of these commands.
 

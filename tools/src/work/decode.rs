@@ -1,6 +1,7 @@
 //! Decodes the key and the value of a job with their schemas.
 //!
-//! A fault of the registry is no fault of the job. The job then keeps its lock and waits, so that it uses no attempt.
+//! A fault of the registry is no fault of the job. The job then keeps its lock and waits, so that
+//! it uses no attempt.
 //!
 //! A record without a schema keeps its bytes, as does a record whose schema the cluster's registry
 //! lacks. Unlike `consume`, `work` ignores the variables `THALWEG_SCHEMA_REGISTRY__…`.
@@ -19,7 +20,8 @@ use tokio_util::sync::CancellationToken;
 use super::process::Ending;
 use crate::stderr::note;
 
-/// The pause between two tries. The decoder remembers a failure for longer, so few tries reach the registry.
+/// The pause between two tries. The decoder remembers a failure for longer, so few tries reach the
+/// registry.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 pub(super) struct JobDecoder {

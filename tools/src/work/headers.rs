@@ -1,6 +1,7 @@
 //! Passes the headers of a record to a command, in variables.
 //!
-//! The system refuses to start a program with too large an environment, so the headers have a budget.
+//! The system refuses to start a program with too large an environment, so the headers have a
+//! budget.
 //!
 //! The variable of a name has its last header, unless the value is null or has a zero byte. A name
 //! is written in capitals, with `_` for each byte that is neither a letter nor a digit.

@@ -1,6 +1,7 @@
 //! The standard input of a command: a complete file without a name.
 //!
-//! A pipe would end early if the worker were killed, and the command would take a part of its job for the whole.
+//! A pipe would end early if the worker were killed, and the command would take a part of its job
+//! for the whole.
 
 use std::fs::File;
 use std::io::{self, Seek, Write};

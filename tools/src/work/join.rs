@@ -13,7 +13,8 @@ use crate::stderr::note;
 /// The shortest time between the starts of two tries, each of which lasts up to `--timeout`.
 const TRY_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// Returns the worker and the description of its queue. After the first try, gives up when `patience` has passed.
+/// Returns the worker and the description of its queue. After the first try, gives up when
+/// `patience` has passed.
 pub(super) async fn join(
     admin: &Admin,
     queue: &str,

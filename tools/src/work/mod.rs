@@ -1,6 +1,7 @@
 //! `thalweg work`: runs a command for each record of a queue.
 //!
-//! Standard output belongs to the commands. `run` takes jobs and reports on them; `process` runs the command of one job.
+//! Standard output belongs to the commands. `run` takes jobs and reports on them; `process` runs
+//! the command of one job.
 
 mod decode;
 mod headers;

@@ -1,7 +1,8 @@
 //! Runs the command of one job, and turns its end into a result.
 //!
-//! The command has a process group of its own. So Ctrl-C in the terminal does not reach it, and a termination also ends its
-//! children. After every end but a success the group is terminated, so that no child overlaps with the next attempt.
+//! The command has a process group of its own. So Ctrl-C in the terminal does not reach it, and a
+//! termination also ends its children. After every end but a success the group is terminated, so
+//! that no child overlaps with the next attempt.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -222,7 +223,8 @@ fn is_executable(program: &OsStr) -> bool {
         .is_none_or(|path| std::env::split_paths(&path).any(|it| can_run(&it.join(program))))
 }
 
-/// Copies the command's standard error to ours, and keeps its end. `over` says that the command has ended.
+/// Copies the command's standard error to ours, and keeps its end. `over` says that the command has
+/// ended.
 async fn forward(
     errors: Option<ChildStderr>,
     tail: watch::Sender<Vec<u8>>,
@@ -266,7 +268,8 @@ async fn terminate(child: &mut Child, group: Pid) {
 async fn emptied(child: &mut Child, group: Pid) {
     drop(child.wait().await);
     loop {
-        // The first process of a container inherits the orphans, which stay in the group until it reaps them.
+        // The first process of a container inherits the orphans, which stay in the group until it
+        // reaps them.
         while matches!(waitpgid(group, WaitOptions::NOHANG), Ok(Some(_))) {}
         if test_kill_process_group(group).is_err() {
             return;
@@ -279,7 +282,8 @@ async fn emptied(child: &mut Child, group: Pid) {
 fn judge(status: ExitStatus, tail: &[u8]) -> Ending {
     let mut why = match status.code() {
         Some(0) => return Ending::Succeeded,
-        // Not only SIGPIPE: a shell reports it as exit code 141, and many programs as an ordinary error.
+        // Not only SIGPIPE: a shell reports it as exit code 141, and many programs as an ordinary
+        // error.
         code if code != Some(REJECTING_CODE) && is_reader_gone() => return Ending::OutputClosed,
         Some(code) => format!("exit code {code}"),
         None => format!("signal {}", status.signal().unwrap_or_default()),

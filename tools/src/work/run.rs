@@ -251,7 +251,8 @@ impl Stops {
 }
 
 impl Shift {
-    /// Waits for the running commands, and leaves the queue. The second signal terminates the commands.
+    /// Waits for the running commands, and leaves the queue. The second signal terminates the
+    /// commands.
     async fn end(
         mut self,
         closing: impl Future<Output = Result<(), AdminError>>,
@@ -347,7 +348,8 @@ async fn run_job(job: Job, handler: Arc<Handler>, stops: Stops) -> Report {
         Ending::Rejected(why) => job.reject(why),
         Ending::LockLost => job.release("the worker has lost the lock"),
         Ending::NotStarted(_) | Ending::Returned | Ending::OutputClosed => {
-            // Otherwise the request that returns the record would lock it again, which uses another attempt.
+            // Otherwise the request that returns the record would lock it again, which uses another
+            // attempt.
             stops.wanted.cancel();
             stops.closed.cancelled().await;
             job.put_back()

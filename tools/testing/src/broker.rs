@@ -29,7 +29,8 @@ impl TestBroker {
         Self::start_with(&[])
     }
 
-    /// Starts a broker with these settings, written as for `thalweg serve --set`: `"limits.connections_max=3"`.
+    /// Starts a broker with these settings, written as for `thalweg serve --set`:
+    /// `"limits.connections_max=3"`.
     ///
     /// # Panics
     /// If the broker cannot be started. The message contains the reason.
@@ -37,8 +38,8 @@ impl TestBroker {
         Self::launch(settings, None)
     }
 
-    /// Starts a broker that requires TLS and logins, with a CA of its own. [`client`](Self::client) logs in as `admin`, who
-    /// can add users and ACLs.
+    /// Starts a broker that requires TLS and logins, with a CA of its own. [`client`](Self::client)
+    /// logs in as `admin`, who can add users and ACLs.
     ///
     /// # Panics
     /// If the broker cannot be started. The message contains the reason.
@@ -46,7 +47,8 @@ impl TestBroker {
         Self::start_secure_with(&[])
     }
 
-    /// Like [`start_secure`](Self::start_secure), with settings as for [`start_with`](Self::start_with).
+    /// Like [`start_secure`](Self::start_secure), with settings as for
+    /// [`start_with`](Self::start_with).
     ///
     /// # Panics
     /// If the broker cannot be started. The message contains the reason.

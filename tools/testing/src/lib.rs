@@ -17,11 +17,12 @@
 //! # }
 //! ```
 //!
-//! Start a broker in each test: this takes less time than keeping the topics of several tests apart. In a test with
-//! `#[tokio::test]`, starting and stopping the broker block the thread for a few milliseconds.
+//! Start a broker in each test: this takes less time than keeping the topics of several tests
+//! apart. In a test with `#[tokio::test]`, starting and stopping the broker block the thread for a
+//! few milliseconds.
 //!
-//! [`TestBroker::start_secure`] starts a broker that requires TLS and logins, to test a service with the rights that it has in
-//! production.
+//! [`TestBroker::start_secure`] starts a broker that requires TLS and logins, to test a service
+//! with the rights that it has in production.
 //!
 //! [`TestCluster`] starts several brokers, to test a service while a broker is away.
 //!

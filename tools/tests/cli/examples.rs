@@ -1,5 +1,6 @@
-//! Runs the client's examples as separate processes with a real broker, several at once, and kills some of them while they
-//! work. `client/tests/client/examples.rs` tests the same examples with a mock broker.
+//! Runs the client's examples as separate processes with a real broker, several at once, and kills
+//! some of them while they work. `client/tests/client/examples.rs` tests the same examples with a
+//! mock broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -86,7 +87,8 @@ fn workers_share_all_records_after_a_kill() {
         workers.iter().flat_map(|worker| worker.output().out.clone()).collect();
     let once: BTreeSet<String> = printed.iter().cloned().collect();
     assert_eq!(once, all(&broker));
-    // Workers commit after each record, so at most one record of each of its partitions is processed twice.
+    // Workers commit after each record, so at most one record of each of its partitions is
+    // processed twice.
     assert!(printed.len() - once.len() <= 6, "{} were printed twice", printed.len() - once.len());
     assert_eq!(describe(&broker, "pool")["lag_records"], 0);
 }
@@ -118,7 +120,8 @@ fn table_has_each_record_once_after_a_kill() {
         assert!(before >= 150, "only {before} of the printed records are stored");
         (before < 400).then_some(file)
     };
-    // If this process is delayed at the wrong moment, the example finishes before it can be killed. Then try again.
+    // If this process is delayed at the wrong moment, the example finishes before it can be killed.
+    // Then try again.
     let file = (0..20).find_map(in_the_middle).expect("no kill fell in the middle of the work");
 
     let mut pair = [Member::spawn(&mut start(&file)), Member::spawn(&mut start(&file))];

@@ -1,5 +1,5 @@
-//! `thalweg find` against a real broker process: its hits are those of a plain scan with `consume`, and its end says what was
-//! not searched.
+//! `thalweg find` against a real broker process: its hits are those of a plain scan with `consume`,
+//! and its end says what was not searched.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, read_to_string};

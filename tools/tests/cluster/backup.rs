@@ -1,5 +1,5 @@
-//! A backup of a cluster under load is restored beside it. The copy has every record and offset that the manifest names, grows
-//! back to three replicas, and the original does not notice.
+//! A backup of a cluster under load is restored beside it. The copy has every record and offset
+//! that the manifest names, grows back to three replicas, and the original does not notice.
 
 use std::path::Path;
 

@@ -51,12 +51,14 @@ impl Cluster {
         Self::start_logging(None, settings, Vec::new(), None)
     }
 
-    /// Starts three brokers with the binary of another release. After an upgrade the balancer has its default.
+    /// Starts three brokers with the binary of another release. After an upgrade the balancer has
+    /// its default.
     pub fn start_release(program: &Path) -> Self {
         Self::start_logging(None, &["initial_balance=on"], Vec::new(), Some(program))
     }
 
-    /// Starts three brokers whose syncs and clocks a [`Shim`] controls, with their data in these folders or in temporary ones.
+    /// Starts three brokers whose syncs and clocks a [`Shim`] controls, with their data in these
+    /// folders or in temporary ones.
     pub fn start_with_shims(data: Option<&[PathBuf]>, settings: &[&str]) -> Self {
         Self::start_logging(data, settings, (0..BROKERS).map(|_| Shim::build()).collect(), None)
     }
@@ -121,7 +123,8 @@ impl Cluster {
         self.release_config = Some(config);
     }
 
-    /// Lets clients and commands log in as the admin of brokers that have the settings of these keys.
+    /// Lets clients and commands log in as the admin of brokers that have the settings of these
+    /// keys.
     pub fn log_in(&mut self, keys: Keys) {
         keys.add_tls(&self.network);
         self.keys = Some(keys);
@@ -139,8 +142,8 @@ impl Cluster {
         self.brokers[place] = Some(broker);
     }
 
-    /// Starts these brokers again at the same time. Their proxies are open from the beginning, because no voter becomes ready
-    /// before a majority has reached each other.
+    /// Starts these brokers again at the same time. Their proxies are open from the beginning,
+    /// because no voter becomes ready before a majority has reached each other.
     pub fn start_together(&mut self, places: &[usize]) {
         let ports: Vec<ClosedPort> = places.iter().map(|_| ClosedPort::reserve()).collect();
         for (&place, port) in places.iter().zip(&ports) {
@@ -165,7 +168,8 @@ impl Cluster {
         command.args(["serve", "--output", "json", "--http", "127.0.0.1:0"]);
         command.args(["--set", "storage.free_bytes_min=1MiB", "--set", &listener]);
         if self.programs[place].is_none() {
-            // Tests fail the same broker again and again. Another release may not know these settings.
+            // Tests fail the same broker again and again. Another release may not know these
+            // settings.
             command.args(["--set", "quarantine_ms=0"]);
             command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
         }
@@ -200,8 +204,8 @@ impl Cluster {
         self.brokers[place] = None;
     }
 
-    /// Holds back the acknowledgements of these brokers, and waits until there is one: its batch is then stored, but still in
-    /// flight for its producer.
+    /// Holds back the acknowledgements of these brokers, and waits until there is one: its batch is
+    /// then stored, but still in flight for its producer.
     pub async fn hold_acknowledgements(&self, places: &[usize]) {
         let held = || places.iter().map(|place| self.network.held(*place)).sum::<u64>();
         let before = held();
@@ -234,7 +238,8 @@ impl Cluster {
         self.network.block(directions);
     }
 
-    /// Blocks a broker's port for these callers, as a firewall does. Its own connections work. [`Self::block`] ends this.
+    /// Blocks a broker's port for these callers, as a firewall does. Its own connections work.
+    /// [`Self::block`] ends this.
     pub fn block_port(&self, place: usize, callers: &[Peer]) {
         self.network.block_port(place, callers);
     }

@@ -1,4 +1,5 @@
-//! `cluster check`, `/can-stop`, `cluster status` and `top` while a broker is dead, paused, unreachable or has a hanging disk.
+//! `cluster check`, `/can-stop`, `cluster status` and `top` while a broker is dead, paused,
+//! unreachable or has a hanging disk.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
@@ -11,7 +12,8 @@ use tokio::time::Instant;
 
 use crate::brokers::{BROKERS, Cluster, folder_of, id, in_sync, place, voters};
 
-/// Below the timeouts of connections and requests, which a command that waits for a broker would run into.
+/// Below the timeouts of connections and requests, which a command that waits for a broker would
+/// run into.
 const PROMPT: Duration = Duration::from_secs(4);
 
 /// A healthy cluster with a topic.
@@ -34,8 +36,8 @@ fn refusal(cluster: &Cluster, stop: usize) -> Vec<String> {
     problems.iter().map(|it| it["code"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Runs a command with this broker first in `--broker`, until the output contains `text` and was prompt. A busy machine may
-/// delay single runs.
+/// Runs a command with this broker first in `--broker`, until the output contains `text` and was
+/// prompt. A busy machine may delay single runs.
 async fn promptly(cluster: &Cluster, first: usize, args: &[&str], text: &str) -> Ran {
     let brokers = format!("{},{}", cluster.address(first), cluster.addresses());
     until(&format!("{args:?} promptly prints {text:?}"), || {

@@ -1,4 +1,5 @@
-//! One wrong clock of three deletes no record and no offset, whether it jumps or is wrong from the start.
+//! One wrong clock of three deletes no record and no offset, whether it jumps or is wrong from the
+//! start.
 
 use thalweg_harness::{Broker, until};
 

@@ -1,5 +1,5 @@
-//! A single `thalweg produce` and a single `thalweg consume --group` continue while leaders are killed, the first of
-//! which is the controller.
+//! A single `thalweg produce` and a single `thalweg consume --group` continue while leaders are
+//! killed, the first of which is the controller.
 
 use std::fs::File;
 use std::path::PathBuf;

@@ -1,4 +1,5 @@
-//! A copy of a broker's folders becomes a new cluster beside the running original, and neither disturbs the other.
+//! A copy of a broker's folders becomes a new cluster beside the running original, and neither
+//! disturbs the other.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,5 @@
-//! All brokers crash, and one disk has lost acknowledged records. None is lost, in whichever order the brokers return.
+//! All brokers crash, and one disk has lost acknowledged records. None is lost, in whichever order
+//! the brokers return.
 
 use std::fs;
 use std::ops::Range;
@@ -41,7 +42,8 @@ fn produce(cluster: &mut Cluster, topic: &str, lines: &str) {
     cluster.broker(VICTIM).run_with(&["produce", topic], lines.as_bytes()).good();
 }
 
-/// Produces until each broker has written a frame to its journal, which is created in the background. Returns the lines.
+/// Produces until each broker has written a frame to its journal, which is created in the
+/// background. Returns the lines.
 async fn produce_into_journals(cluster: &mut Cluster) -> String {
     let mut lines = String::new();
     until("each journal has a frame", || {
@@ -60,7 +62,8 @@ fn consume(cluster: &Cluster, topic: &str) -> String {
     cluster.run(&["consume", topic, "--from", "beginning", "--timeout", "2m"]).good().stdout
 }
 
-/// Changes the bytes of the topic's segment on one disk, and removes the list of checksums that would reveal the change.
+/// Changes the bytes of the topic's segment on one disk, and removes the list of checksums that
+/// would reveal the change.
 fn damage(cluster: &Cluster, place: usize, change: impl FnOnce(&mut Vec<u8>)) {
     damage_listed(cluster, place, change);
     let list = folder_of(cluster.data(place), TOPIC).join(format!("{:020}.checksums", 0));
@@ -78,7 +81,8 @@ fn damage_listed(cluster: &Cluster, place: usize, change: impl FnOnce(&mut Vec<u
     fs::write(segment, bytes).unwrap();
 }
 
-/// Replaces the topic's only batch on one disk, and lists the new batch as if the log had written it.
+/// Replaces the topic's only batch on one disk, and lists the new batch as if the log had written
+/// it.
 fn forge(cluster: &Cluster, place: usize, change: impl FnOnce(&mut Vec<u8>)) {
     damage_listed(cluster, place, change);
     let folder = folder_of(cluster.data(place), TOPIC);
@@ -123,7 +127,8 @@ fn restore(cluster: &Cluster, place: usize, from: &Path) {
     fs::rename(from, cluster.data(place)).unwrap();
 }
 
-/// Waits for the line of a broker's log that contains `text`, and returns the arguments of the command that it prints.
+/// Waits for the line of a broker's log that contains `text`, and returns the arguments of the
+/// command that it prints.
 async fn printed_command(cluster: &Cluster, place: usize, text: &str) -> Vec<String> {
     let line = || cluster.log(place).lines().find(|it| it.contains(text)).map(str::to_owned);
     let line = until(text, line).await;
@@ -261,7 +266,8 @@ async fn log_that_knows_of_its_loss_does_not_lead() {
     assert_eq!(consume(&cluster, TOPIC), "first\nlast\n");
 }
 
-/// The operator elects a replica that lacks a record, and takes that back when the complete one has returned.
+/// The operator elects a replica that lacks a record, and takes that back when the complete one has
+/// returned.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn halted_replica_is_elected_by_the_printed_command() {

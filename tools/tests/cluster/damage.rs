@@ -18,8 +18,8 @@ fn damage(data: &Path, topic: &str, record: &str) {
     file.write_all_at(b"#", at as u64).unwrap();
 }
 
-/// Creates a topic with two replicas and `BATCHES` batches of one record each. Returns the index of the leader, of the broker
-/// with the other replica, and of the broker without one.
+/// Creates a topic with two replicas and `BATCHES` batches of one record each. Returns the index of
+/// the leader, of the broker with the other replica, and of the broker without one.
 async fn two_replicas(cluster: &mut Cluster, topic: &str) -> [usize; 3] {
     cluster.run(&["topic", "create", topic, "-p", "1", "--replication-factor", "2"]).good();
     let admin = cluster.client().admin();

@@ -1,4 +1,5 @@
-//! Commands return the same description of the cluster through each of three brokers, and name problems.
+//! Commands return the same description of the cluster through each of three brokers, and name
+//! problems.
 
 use thalweg_harness::until;
 
@@ -21,7 +22,8 @@ async fn every_broker_shows_lag_and_problems() {
     cluster.broker(0).run_with(&produce, lines.as_bytes()).good();
     cluster.run(&["consume", "events", "--group", "g", "--from", "beginning"]).good();
     cluster.broker(0).run_with(&produce, lines.as_bytes()).good();
-    // The coordinator leads only one of the three partitions, so it has to ask other leaders for the log ends.
+    // The coordinator leads only one of the three partitions, so it has to ask other leaders for
+    // the log ends.
     for place in 0..BROKERS {
         let describe = ["group", "describe", "g", "--output", "json"];
         let described = cluster.broker(place).run(&describe).good().json();

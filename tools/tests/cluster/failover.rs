@@ -22,7 +22,8 @@ async fn write(producer: &Producer, partitions: &[i32]) {
     join_all(partitions.iter().map(write)).await;
 }
 
-/// The name of each row, its fault, and whether that hits the controller, which also leads partitions.
+/// The name of each row, its fault, and whether that hits the controller, which also leads
+/// partitions.
 const FAILURES: [(&str, Fault, bool); 4] = [
     ("killed", Fault::Killed, false),
     ("paused", Fault::Paused, false),
@@ -30,8 +31,8 @@ const FAILURES: [(&str, Fault, bool); 4] = [
     ("controller killed", Fault::Killed, true),
 ];
 
-/// Makes leaders fail in each way, `N` times or once, and prints the times from the fault to the first acknowledged write.
-/// `ROW` chooses the rows whose names contain it.
+/// Makes leaders fail in each way, `N` times or once, and prints the times from the fault to the
+/// first acknowledged write. `ROW` chooses the rows whose names contain it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn writes_stop_briefly() {

@@ -27,7 +27,8 @@ impl Cluster {
         }
     }
 
-    /// Injects the fault into a broker that has stored a batch, but whose acknowledgement has not reached the producer yet.
+    /// Injects the fault into a broker that has stored a batch, but whose acknowledgement has not
+    /// reached the producer yet.
     pub async fn strike_in_flight(&mut self, fault: Fault, place: usize) {
         self.hold_acknowledgements(&[place]).await;
         self.strike(fault, place);
@@ -43,7 +44,8 @@ impl Cluster {
     }
 }
 
-/// Waits until all replicas are in sync and all brokers vote, then chooses a broker that leads partitions of these topics.
+/// Waits until all replicas are in sync and all brokers vote, then chooses a broker that leads
+/// partitions of these topics.
 pub async fn leader(admin: &Admin, topics: &[&str], random: &mut Rng) -> usize {
     let mut leaders = Vec::new();
     for topic in topics {

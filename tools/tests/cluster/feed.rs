@@ -1,5 +1,5 @@
-//! Writes numbered lines to `thalweg produce`, and checks that `thalweg consume` prints each of them once and in order per
-//! key.
+//! Writes numbered lines to `thalweg produce`, and checks that `thalweg consume` prints each of
+//! them once and in order per key.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{ChildStdin, ChildStdout};
@@ -86,13 +86,15 @@ impl Lines {
         Self { count, is_right, thread: std::thread::spawn(check) }
     }
 
-    /// `Some` once this number of lines has arrived, or when an error was found, which ends the wait.
+    /// `Some` once this number of lines has arrived, or when an error was found, which ends the
+    /// wait.
     pub fn reach(&self, count: u64) -> Option<()> {
         let is_there = self.count.load(Ordering::Relaxed) >= count;
         (is_there || !self.is_right.load(Ordering::Relaxed)).then_some(())
     }
 
-    /// Call this after the end of the command: returns the number of lines that have arrived, and the errors.
+    /// Call this after the end of the command: returns the number of lines that have arrived, and
+    /// the errors.
     pub fn finish(self) -> (u64, Vec<String>) {
         let found = self.thread.join().unwrap();
         (self.count.load(Ordering::Relaxed), found)

@@ -1,5 +1,5 @@
-//! New brokers with the same `join` list form a cluster once all of them run, and never before. The cluster then
-//! survives its controller.
+//! New brokers with the same `join` list form a cluster once all of them run, and never before. The
+//! cluster then survives its controller.
 
 use std::fs::File;
 use std::path::PathBuf;

@@ -1,5 +1,6 @@
-//! One broker grows into a cluster of five, which then retires one broker and loses another, all under load from this
-//! project's client and from kcat. The only commands are those of the retirement.
+//! One broker grows into a cluster of five, which then retires one broker and loses another, all
+//! under load from this project's client and from kcat. The only commands are those of the
+//! retirement.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -27,7 +28,8 @@ fn start(folder: &Path, number: usize, first: Option<&Broker>) -> Broker {
     Broker::start_set(&folder.join(format!("broker-{number}")), &settings, &[])
 }
 
-/// Starts kcat. The lines of a [`Feed`] are split into key and value at their first comma, and joined again.
+/// Starts kcat. The lines of a [`Feed`] are split into key and value at their first comma, and
+/// joined again.
 fn kcat(broker: &Broker, args: &[&str], errors: &Path) -> Running {
     let mut command = Command::new("kcat");
     command.args(["-b", &broker.address, "-t", KAFKA_TOPIC, "-E"]).args(args);
@@ -35,8 +37,8 @@ fn kcat(broker: &Broker, args: &[&str], errors: &Path) -> Running {
     Running { child: command.spawn().unwrap(), errors: errors.to_owned() }
 }
 
-/// Waits until all partitions have three replicas in sync on these brokers, and until the numbers of replicas and of leaders
-/// differ by at most one between the brokers.
+/// Waits until all partitions have three replicas in sync on these brokers, and until the numbers
+/// of replicas and of leaders differ by at most one between the brokers.
 async fn until_balanced(admin: &Admin, brokers: &[i32]) {
     until_async(&format!("balanced on {brokers:?}"), async || {
         let mut counts: BTreeMap<i32, [usize; 2]> = BTreeMap::new();

@@ -33,7 +33,8 @@ impl Keys {
         self.folder().join(HOST).join(name)
     }
 
-    /// The settings of a broker that requires TLS, logins and rights, and the cluster secret from other brokers.
+    /// The settings of a broker that requires TLS, logins and rights, and the cluster secret from
+    /// other brokers.
     pub fn settings(&self) -> Vec<String> {
         let files = [
             ("cluster_secret_file", "cluster.secret"),

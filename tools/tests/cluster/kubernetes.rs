@@ -1,5 +1,6 @@
-//! The Helm chart, without a Kubernetes cluster: the rendered pods run as processes, each in a network namespace and a root folder
-//! of its own. `control.rs` and `pod.rs` stand in for Kubernetes. Each start of a pod has a new address.
+//! The Helm chart, without a Kubernetes cluster: the rendered pods run as processes, each in a
+//! network namespace and a root folder of its own. `control.rs` and `pod.rs` stand in for
+//! Kubernetes. Each start of a pod has a new address.
 
 mod chart;
 mod control;
@@ -156,8 +157,9 @@ fn secured_cluster_keeps_its_records() {
     });
 }
 
-/// `helm uninstall` deletes the Services and all pods at once. A hook that waits for the other brokers must notice that, although
-/// its pod keeps its own name, and must not mistake brokers that are down for it.
+/// `helm uninstall` deletes the Services and all pods at once. A hook that waits for the other
+/// brokers must notice that, although its pod keeps its own name, and must not mistake brokers that
+/// are down for it.
 async fn uninstall(kubernetes: &mut Kubernetes) {
     const ALONE: &str = "no other broker's name resolves";
     let names: Vec<_> = (kubernetes.pods.iter())

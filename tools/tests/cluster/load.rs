@@ -1,4 +1,5 @@
-//! A steady load on three topics: for each topic and codec, an idempotent producer that numbers its records.
+//! A steady load on three topics: for each topic and codec, an idempotent producer that numbers its
+//! records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +13,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{interval, timeout};
 
-/// A topic that is acknowledged when it is synced on disk, one that is acknowledged when it is in memory, and a compacted
-/// one.
+/// A topic that is acknowledged when it is synced on disk, one that is acknowledged when it is in
+/// memory, and a compacted one.
 pub const TOPICS: [&str; 3] = ["synced", "replicated", COMPACTED];
 
 pub const COMPACTED: &str = "compacted";
@@ -28,12 +29,13 @@ pub const CODECS: [Compression; 5] = [
     Compression::Zstd,
 ];
 
-/// The number of records that a producer sends at a time, and the interval. All producers together send 1,500 records per
-/// second.
+/// The number of records that a producer sends at a time, and the interval. All producers together
+/// send 1,500 records per second.
 const RECORDS: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The number of keys of each producer, and the number of records after which one of them is deleted.
+/// The number of keys of each producer, and the number of records after which one of them is
+/// deleted.
 const KEYS: u32 = 20;
 const DELETES: u32 = 7;
 

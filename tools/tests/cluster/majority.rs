@@ -1,4 +1,5 @@
-//! Two of three voters are killed: committed records stay readable, and `/readyz` and the commands name the problem.
+//! Two of three voters are killed: committed records stay readable, and `/readyz` and the commands
+//! name the problem.
 
 use thalweg_client::Admin;
 use thalweg_harness::{Broker, run, thalweg, until};
@@ -10,7 +11,8 @@ const RECORDS: &str = "one\ntwo\n";
 /// With `--count`, because a leader that may have been replaced does not report the end of its log.
 const READ: &[&str] = &["consume", "events", "--from", "beginning", "--count", "2"];
 
-/// Checks the answers of the only broker that runs. `controller` is the expected text about the controller.
+/// Checks the answers of the only broker that runs. `controller` is the expected text about the
+/// controller.
 async fn names_the_problem(survivor: &Broker, lost: [usize; 2], controller: &str) {
     until("/readyz names the majority", || {
         let (status, body) = survivor.get("/readyz");
@@ -41,8 +43,8 @@ async fn names_the_problem(survivor: &Broker, lost: [usize; 2], controller: &str
     assert_eq!(survivor.run(READ).good().stdout, RECORDS);
 }
 
-/// Makes the broker `distance` places after the controller the leader, and kills the others, the controller last. Returns
-/// the indexes of the survivor and of the others.
+/// Makes the broker `distance` places after the controller the leader, and kills the others, the
+/// controller last. Returns the indexes of the survivor and of the others.
 async fn lose_majority(
     cluster: &mut Cluster,
     admin: &Admin,

@@ -11,11 +11,13 @@ use thalweg_harness::{Turn, run, say};
 /// Names the test's folder for the test program in the namespaces.
 const FOLDER_VARIABLE: &str = "KUBERNETES_TEST_FOLDER";
 
-/// The constant length of the file of names. A file that is never truncated has no moment in which all names are missing.
+/// The constant length of the file of names. A file that is never truncated has no moment in which
+/// all names are missing.
 const HOSTS_BYTES: usize = 4_096;
 
-/// Runs the test `name` once more in new namespaces for network, mounts and processes, and there calls `test`. Nothing of the
-/// machine's network is reachable or changed, and all links, mounts and processes end with the test.
+/// Runs the test `name` once more in new namespaces for network, mounts and processes, and there
+/// calls `test`. Nothing of the machine's network is reachable or changed, and all links, mounts
+/// and processes end with the test.
 pub fn isolated(name: &str, test: impl FnOnce(&Path, Network)) {
     if let Some(folder) = std::env::var_os(FOLDER_VARIABLE).filter(|_| std::process::id() == 1) {
         let folder = PathBuf::from(folder);
@@ -41,7 +43,8 @@ pub struct Network {
     assigned: u8,
 }
 
-/// The network namespace of a pod. Dropping it disconnects the pod, so that nothing answers at its address.
+/// The network namespace of a pod. Dropping it disconnects the pod, so that nothing answers at its
+/// address.
 pub struct Link(u8);
 
 impl Network {
@@ -102,7 +105,8 @@ fn ip(line: &str) {
     run(Command::new("ip").args(line.split(' ')), b"").good();
 }
 
-/// Mounts a file or folder at another path, which it creates if necessary. The mode is `ro` or `rw`.
+/// Mounts a file or folder at another path, which it creates if necessary. The mode is `ro` or
+/// `rw`.
 pub fn bind(source: &Path, target: &Path, mode: &str) {
     if source.is_dir() {
         std::fs::create_dir_all(target).unwrap();

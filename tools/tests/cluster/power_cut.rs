@@ -1,5 +1,5 @@
-//! First one broker loses power, then all three at the same time. `tests/crash/power_cut` describes how a power failure is
-//! simulated.
+//! First one broker loses power, then all three at the same time. `tests/crash/power_cut` describes
+//! how a power failure is simulated.
 
 use thalweg_harness::say;
 use thalweg_shutdown::Image;
@@ -9,9 +9,11 @@ use crate::load::{COMPACTED, Load, TOPICS, create_topics};
 use crate::stored::check;
 
 impl Cluster {
-    /// Cuts the power of these brokers at the same time, with a batch in flight, and starts them again.
+    /// Cuts the power of these brokers at the same time, with a batch in flight, and starts them
+    /// again.
     async fn cut_power(&mut self, images: &mut [Image], places: &[usize]) {
-        // Acknowledgements that arrive during the power cut do not count: see `Progress::end` in `tests/crash/power_cut`.
+        // Acknowledgements that arrive during the power cut do not count: see `Progress::end` in
+        // `tests/crash/power_cut`.
         self.hold_acknowledgements(places).await;
         for place in places {
             images[*place].cut_power().unwrap();
@@ -25,7 +27,8 @@ impl Cluster {
     }
 }
 
-/// Cuts the power of each of these groups of brokers, one after the other, under load on these topics.
+/// Cuts the power of each of these groups of brokers, one after the other, under load on these
+/// topics.
 async fn run(cuts: &[&[usize]], topics: &[&'static str]) {
     let mut images: Vec<_> = (0..BROKERS).map(|_| Image::create().unwrap()).collect();
     let files = images.iter().map(|it| (it.mount_point().join("data"), it.beside("broker")));

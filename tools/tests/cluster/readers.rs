@@ -25,7 +25,8 @@ impl Readers {
         Self { journal: journal.clone(), stop, tasks }
     }
 
-    /// Waits until all sent records were read. Fails if a member has lost partitions, or a record was read again.
+    /// Waits until all sent records were read. Fails if a member has lost partitions, or a record
+    /// was read again.
     pub async fn finish(mut self) {
         let is_sent = |it: &&Operation| {
             matches!(it.action, Action::Send { .. }) && TOPICS.contains(&it.partition.topic)

@@ -80,14 +80,16 @@ async fn compete(
     seen
 }
 
-/// A writer at each broker. All of them try to register their own schema in one subject after the other.
+/// A writer at each broker. All of them try to register their own schema in one subject after the
+/// other.
 pub struct Rivals {
     progress: Arc<Progress>,
     writers: JoinSet<Seen>,
 }
 
 impl Rivals {
-    /// `client` returns a client that knows only the broker with this index. Each writer makes an attempt per `pace`.
+    /// `client` returns a client that knows only the broker with this index. Each writer makes an
+    /// attempt per `pace`.
     pub fn start(client: impl Fn(usize) -> ClientBuilder, pace: Duration) -> Self {
         let progress = Arc::new(Progress::default());
         let writer = |place| compete(client(place), RIVALS[place], pace, Arc::clone(&progress));

@@ -66,9 +66,10 @@ impl Manifest {
         self.topic(topic)["partitions"][index]["log_end"].as_i64().unwrap()
     }
 
-    /// Checks that the copy has the original's records up to the ends in the manifest, and that no end is below its floor. In
-    /// the `transactional` topics, it also shows the transactions that were committed before the run, and no aborted
-    /// transaction. Returns the number of equal records.
+    /// Checks that the copy has the original's records up to the ends in the manifest, and that no
+    /// end is below its floor. In the `transactional` topics, it also shows the transactions that
+    /// were committed before the run, and no aborted transaction. Returns the number of equal
+    /// records.
     pub async fn check_records(
         &self,
         floors: &Floors,
@@ -95,7 +96,8 @@ impl Manifest {
         equal
     }
 
-    /// Checks that the copy has these groups and queues with the offsets of the manifest, none of which skips a record.
+    /// Checks that the copy has these groups and queues with the offsets of the manifest, none of
+    /// which skips a record.
     pub async fn check_offsets(&self, copy: &Admin, groups: &[&str]) {
         for name in groups {
             let group = self.0["groups"].as_array().unwrap().iter().find(|it| it["name"] == *name);
@@ -136,8 +138,8 @@ struct Log<'a> {
 }
 
 impl Log<'_> {
-    /// The copy must have only records of the original, and all records below `complete_end`. Returns the number of equal
-    /// records.
+    /// The copy must have only records of the original, and all records below `complete_end`.
+    /// Returns the number of equal records.
     async fn compare(&self, isolation: Isolation, complete_end: i64) -> u64 {
         let Self { topic, partition, is_compacted, .. } = *self;
         let open = async |client: &Client| {

@@ -22,7 +22,8 @@ use crate::stored::check;
 
 pub const TOPIC: &str = "synced";
 
-/// Makes the broker `distance` places after the controller the leader of a new topic, and returns its index.
+/// Makes the broker `distance` places after the controller the leader of a new topic, and returns
+/// its index.
 async fn leader_beside_controller(cluster: &Cluster, distance: usize) -> (Admin, usize) {
     let client = cluster.client();
     let admin = client.admin();
@@ -37,7 +38,8 @@ pub fn others(place: usize) -> [usize; 2] {
     [1, 2].map(|step| (place + step) % BROKERS)
 }
 
-/// Waits until `/readyz` fails with the text, and checks that the metric and the log name the cause, too.
+/// Waits until `/readyz` fails with the text, and checks that the metric and the log name the
+/// cause, too.
 pub async fn is_sick(broker: &Broker, cause: &str, text: &str) {
     until(&format!("the broker is sick: {cause}"), || {
         let (status, body) = broker.get("/readyz");
@@ -60,7 +62,8 @@ pub async fn has_no_duties(admin: &Admin, place: usize) {
     .await;
 }
 
-/// Under load, `fault` makes a leader sick. Writes go on without it, it returns afterwards, and no record is lost.
+/// Under load, `fault` makes a leader sick. Writes go on without it, it returns afterwards, and no
+/// record is lost.
 async fn is_replaced(distance: usize, fault: impl Fn(&Cluster, usize), cause: &str, text: &str) {
     let mut cluster = Cluster::start_with_shims(None, &[]);
     let (admin, victim) = leader_beside_controller(&cluster, distance).await;
@@ -105,7 +108,8 @@ async fn controller_with_a_blocked_port_is_replaced() {
 #[ignore = "slow: runs real processes"]
 async fn controller_with_a_slow_disk_is_replaced() {
     let slow_down = |cluster: &Cluster, place| {
-        // Each small segment needs syncs of its own, so the disk would fall ever further behind and count as hanging.
+        // Each small segment needs syncs of its own, so the disk would fall ever further behind and
+        // count as hanging.
         cluster.run(&["topic", "alter", TOPIC, "--reset", "segment.bytes"]).good();
         cluster.shim(place).delay_syncs(700);
     };
@@ -153,7 +157,8 @@ async fn clock_that_differs_is_named() {
     assert!((590.0..=601.0).contains(&difference), "{difference}");
 }
 
-/// Sends a request past the broker's proxy, again on a new connection whenever the broker closes one.
+/// Sends a request past the broker's proxy, again on a new connection whenever the broker closes
+/// one.
 async fn ask<R: Request>(broker: &Broker, version: i16, request: &R) -> R::Response {
     let asked = async {
         loop {
@@ -293,7 +298,8 @@ async fn leader_with_a_hanging_disk_closes_connections() {
     timeout(DEADLINE, refused).await.expect("it still gives clients its outdated metadata");
 }
 
-/// The leader's image may lack the block of ids that another broker has just reserved. librdkafka ends at the final error.
+/// The leader's image may lack the block of ids that another broker has just reserved. librdkafka
+/// ends at the final error.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn producer_id_just_beyond_the_image_is_tried_again() {

@@ -1,4 +1,5 @@
-//! A broker with two topics that are written all the time, and the copiers that mirror them into a cluster.
+//! A broker with two topics that are written all the time, and the copiers that mirror them into a
+//! cluster.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -54,8 +55,8 @@ impl Source {
         Self { broker, client, writers, copiers: AtomicU32::new(0) }
     }
 
-    /// Starts a copier with these options, and waits until it follows. Only from then on does it outlast a cluster that is
-    /// down, so no broker may be killed before.
+    /// Starts a copier with these options, and waits until it follows. Only from then on does it
+    /// outlast a cluster that is down, so no broker may be killed before.
     pub fn start_copier(&self, target: &Cluster, options: &[&str]) -> Copier {
         let number = self.copiers.fetch_add(1, Ordering::Relaxed) + 1;
         let log = target.folder().join(format!("copier-{number}.log"));
@@ -74,7 +75,8 @@ impl Source {
         [&["migrate"], words, &["--timeout", "1m", "--from", &self.broker.address]].concat()
     }
 
-    /// Has both mirrors compared with the source, with these options. Returns the number of equal records.
+    /// Has both mirrors compared with the source, with these options. Returns the number of equal
+    /// records.
     pub fn verify(&self, target: &Cluster, options: &[&str]) -> u64 {
         let words = [&["verify", "--output", "json"], options].concat();
         let verified = target.run(&self.migrate(&words)).good().json();
@@ -178,8 +180,9 @@ async fn transact(client: &Client, pause: Duration) -> Option<()> {
     None
 }
 
-/// Checks the promoted mirrors: no record is missing before the last, the group is not beyond its log, no aborted record is
-/// visible, and no transaction holds readers back. Returns the end of [`COUNTED`] and the group's offset.
+/// Checks the promoted mirrors: no record is missing before the last, the group is not beyond its
+/// log, no aborted record is visible, and no transaction holds readers back. Returns the end of
+/// [`COUNTED`] and the group's offset.
 pub async fn check_takeover(target: &Cluster) -> (i64, i64) {
     let numbers = |topic| -> Vec<i64> {
         let read = target.run(&["consume", topic, "--timeout", "1m"]).good().stdout;

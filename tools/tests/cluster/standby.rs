@@ -1,5 +1,6 @@
-//! Three brokers follow a source through two copiers, while brokers of both clusters and the copiers are killed. `verify` passes,
-//! and after a failover under load no reader is held back and no group is beyond its log.
+//! Three brokers follow a source through two copiers, while brokers of both clusters and the
+//! copiers are killed. `verify` passes, and after a failover under load no reader is held back and
+//! no group is beyond its log.
 
 use std::time::Duration;
 

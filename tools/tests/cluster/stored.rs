@@ -1,5 +1,5 @@
-//! Checks that the topics of the load contain every acknowledged record once, unchanged, in order, and at its acknowledged
-//! offset, unless compaction may remove the record.
+//! Checks that the topics of the load contain every acknowledged record once, unchanged, in order,
+//! and at its acknowledged offset, unless compaction may remove the record.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,7 +13,8 @@ use thalweg_test::history::{
 
 use crate::load::{COMPACTED, key, value};
 
-/// Reads the leaders' copies of the topics, and compares them with the history of the load. Returns the number of records.
+/// Reads the leaders' copies of the topics, and compares them with the history of the load. Returns
+/// the number of records.
 pub async fn check(client: &Client, sent: &Journal) -> usize {
     let (count, history) = read(client, sent).await;
     judge(&history);
@@ -56,7 +57,8 @@ fn judge(history: &[Operation]) {
     assert_none(&found);
 }
 
-/// The last record of each key. A tombstone may have been removed, but only together with all records of its key.
+/// The last record of each key. A tombstone may have been removed, but only together with all
+/// records of its key.
 fn required_after_compaction(history: &[Operation]) -> HashSet<RecordId> {
     let (mut last, mut stored) = (HashMap::new(), HashSet::new());
     for operation in history.iter().filter(|it| it.partition.topic == COMPACTED) {

@@ -1,9 +1,10 @@
-//! Checks that a running `thalweg produce` survives a kill of the broker. It reads real flight data from standard input. The
-//! broker is killed with SIGKILL halfway and restarted. The command must exit with code 0, and every record must be stored
-//! exactly once, unchanged and in order per key.
+//! Checks that a running `thalweg produce` survives a kill of the broker. It reads real flight data
+//! from standard input. The broker is killed with SIGKILL halfway and restarted. The command must
+//! exit with code 0, and every record must be stored exactly once, unchanged and in order per key.
 //!
-//! The input is the first 20,000 lines of the U.S. Bureau of Transportation Statistics' flight data for January 2001 (U.S.
-//! government data, from the package `vega-datasets` 3.2.1), in `tests/data/`. `FLIGHTS` names another file.
+//! The input is the first 20,000 lines of the U.S. Bureau of Transportation Statistics' flight data
+//! for January 2001 (U.S. government data, from the package `vega-datasets` 3.2.1), in
+//! `tests/data/`. `FLIGHTS` names another file.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};

@@ -1,4 +1,5 @@
-//! Tests that killed brokers, killed consumers and power cuts lose nothing that was acknowledged or committed.
+//! Tests that killed brokers, killed consumers and power cuts lose nothing that was acknowledged or
+//! committed.
 //!
 //! Only one test runs at a time, because each keeps the machine busy.
 #![allow(

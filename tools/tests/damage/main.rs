@@ -11,9 +11,9 @@
 //! come from these folders. Each *scene* restores the folders, applies the damage of some *cells*,
 //! and starts the brokers. Cells share a scene only if they damage different partitions.
 //!
-//! `CELLS` selects cells by words of their names, or `all`; without it a sample runs. `SEED` chooses
-//! the sample, and the files and sectors. `THALWEG` names another binary. `PATIENCE` has the seconds for
-//! which a scene may wait. `CLUSTERS` is the number of sites with three brokers.
+//! `CELLS` selects cells by words of their names, or `all`; without it a sample runs. `SEED`
+//! chooses the sample, and the files and sectors. `THALWEG` names another binary. `PATIENCE` has
+//! the seconds for which a scene may wait. `CLUSTERS` is the number of sites with three brokers.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -37,7 +37,8 @@ const REQUIRED_KINDS: [&str; 9] = [
 
 pub struct Site {
     brokers: Brokers,
-    /// Older copies of the victim's folder: from an earlier start, and from the start that is killed.
+    /// Older copies of the victim's folder: from an earlier start, and from the start that is
+    /// killed.
     copies: Vec<Files>,
     stopped: BTreeMap<Stop, Stopped>,
 }
@@ -158,8 +159,8 @@ impl Site {
         }
     }
 
-    /// Waits for the key index, and until all replicas have removed the tombstones. An older segment
-    /// then brings deleted keys back.
+    /// Waits for the key index, and until all replicas have removed the tombstones. An older
+    /// segment then brings deleted keys back.
     async fn await_background_work(&self) {
         let any_file = |index, extension: &str, holds: &dyn Fn(&[u8]) -> bool| {
             Files::read(&self.brokers.data(index)).0.iter().any(|(path, content)| {

@@ -1,6 +1,7 @@
-//! Shifts the wall clock of a running broker an hour forward and back. Records must stay in order, nothing may be deleted
-//! early or wait for the hour to pass, and a timestamp in the future must be rejected with a specific error. After a
-//! jump, a single broker expires nothing until an operator confirms its clock.
+//! Shifts the wall clock of a running broker an hour forward and back. Records must stay in order,
+//! nothing may be deleted early or wait for the hour to pass, and a timestamp in the future must be
+//! rejected with a specific error. After a jump, a single broker expires nothing until an operator
+//! confirms its clock.
 
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, runtime, say};
@@ -9,7 +10,8 @@ use crate::traffic::{Ledger, client, create, holds, patient, publish, publish_ma
 
 const TOPIC: &str = "timed";
 
-/// Accepts timestamps up to two hours in the future: after the clock jumps back, those of the clients are one hour ahead.
+/// Accepts timestamps up to two hours in the future: after the clock jumps back, those of the
+/// clients are one hour ahead.
 const LENIENT: &[(&str, &str)] = &[
     ("segment.bytes", "65536"),
     ("max.message.bytes", "8192"),

@@ -1,5 +1,5 @@
-//! Runs the broker out of file descriptors: new connections are refused, logs keep rolling, and new connections work again
-//! once descriptors are free.
+//! Runs the broker out of file descriptors: new connections are refused, logs keep rolling, and new
+//! connections work again once descriptors are free.
 
 use std::net::TcpStream;
 use std::process::Command;

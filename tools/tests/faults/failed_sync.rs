@@ -1,5 +1,6 @@
-//! Makes `fdatasync` fail in the real process. After that, no record may be acknowledged, the directory must go offline and
-//! report the reason, synced records must stay readable, and only a restart may make the directory writable again.
+//! Makes `fdatasync` fail in the real process. After that, no record may be acknowledged, the
+//! directory must go offline and report the reason, synced records must stay readable, and only a
+//! restart may make the directory writable again.
 
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, runtime, say};

@@ -1,6 +1,6 @@
-//! Flips one bit in each of many partitions. `log verify`, the scrub of a running broker or the consumer's checksum must find
-//! the damage and report the next good offset. Damaged records must never be returned as valid, and everything else must stay
-//! readable.
+//! Flips one bit in each of many partitions. `log verify`, the scrub of a running broker or the
+//! consumer's checksum must find the damage and report the next good offset. Damaged records must
+//! never be returned as valid, and everything else must stay readable.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,5 +1,5 @@
-//! Fills a real file system. Writes must be rejected with a specific error, reads and deletes must keep working, and writes
-//! must resume without a restart once there is space.
+//! Fills a real file system. Writes must be rejected with a specific error, reads and deletes must
+//! keep working, and writes must resume without a restart once there is space.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -19,8 +19,8 @@ const KEPT: &str = "kept";
 /// A topic that fills the disk and is then deleted.
 const LARGE: &str = "large";
 
-/// Writes must resume within this time after space was freed. That is twenty times what it normally takes, so this is not a
-/// benchmark.
+/// Writes must resume within this time after space was freed. That is twenty times what it normally
+/// takes, so this is not a benchmark.
 const RESUME_MAX: Duration = Duration::from_secs(5);
 
 fn serve(data: &Path, log: &Path) -> Broker {
@@ -45,8 +45,8 @@ fn stuff(path: &Path) -> io::Error {
     }
 }
 
-/// Publishes to the large topic until the broker reports full storage. On a stalled machine, a record may time out before the
-/// broker has reported anything.
+/// Publishes to the large topic until the broker reports full storage. On a stalled machine, a
+/// record may time out before the broker has reported anything.
 async fn fill(client: &Client) {
     let producer = impatient(client).await;
     let value = vec![5; 500_000];
@@ -62,7 +62,8 @@ async fn fill(client: &Client) {
     panic!("vacuous: a gigabyte went into 192 MiB: {last:?}");
 }
 
-/// Publishes a record for which there is no space, and checks that the producer gives up and reports the reason.
+/// Publishes a record for which there is no space, and checks that the producer gives up and
+/// reports the reason.
 async fn refused(client: &Client) {
     let mut told = Vec::new();
     for _ in 0..20 {

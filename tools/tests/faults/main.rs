@@ -1,6 +1,7 @@
-//! Tests a real broker with faults of its machine: a full disk, a failed sync, flipped bits, a stopped process, clock jumps,
-//! too few file descriptors and too little memory. No acknowledged record may be lost, unaffected functions must keep
-//! working, and the broker must report what is wrong.
+//! Tests a real broker with faults of its machine: a full disk, a failed sync, flipped bits, a
+//! stopped process, clock jumps, too few file descriptors and too little memory. No acknowledged
+//! record may be lost, unaffected functions must keep working, and the broker must report what is
+//! wrong.
 //!
 //! Each test checks that its fault really happened, and otherwise fails as vacuous.
 //! `N` and `SEED` apply to the flipped bits.

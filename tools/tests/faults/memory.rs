@@ -1,5 +1,5 @@
-//! Runs the broker in a control group with less memory than the page cache would use. The broker must keep working and must
-//! not be killed.
+//! Runs the broker in a control group with less memory than the page cache would use. The broker
+//! must keep working and must not be killed.
 
 use std::fs;
 use std::io;

@@ -73,7 +73,8 @@ pub fn value(number: usize, bytes: usize) -> Vec<u8> {
     (0..bytes).map(|_| rng.u8(..)).collect()
 }
 
-/// Reads all records of a topic. Damaged ones are skipped if `skip` is set, and are an error otherwise.
+/// Reads all records of a topic. Damaged ones are skipped if `skip` is set, and are an error
+/// otherwise.
 pub async fn read(client: &Client, topic: &str, skip: bool) -> Ledger {
     let builder = client.consumer().topic(topic, StartAt::Earliest).stop_at_end();
     let on_corrupt = if skip { OnCorrupt::Skip } else { OnCorrupt::Fail };

@@ -1,11 +1,14 @@
-//! Runs every decoder on mutated golden files and checks that each input from the network or the disk results in a value or
-//! an error. A decoder must never panic, and its memory must stay in proportion to the input.
+//! Runs every decoder on mutated golden files and checks that each input from the network or the
+//! disk results in a value or an error. A decoder must never panic, and its memory must stay in
+//! proportion to the input.
 //!
-//! Each decoder starts with files that this program and others really wrote (`protocol/tests/golden`,
-//! `broker/storage/tests/golden`, `broker/tests/golden`). A seeded generator mutates them. In most cases the checksums are
-//! then corrected, so that the decoder does not reject the input at once. `make fuzz SECONDS=60` divides this time among the
-//! decoders. By default, each decoder runs a fixed number of times, which `N` multiplies. `SEED` selects other mutations.
-//! `docs/adr/0006-decoders-are-fuzzed-on-stable.md` explains why the fuzzer is not guided by coverage.
+//! Each decoder starts with files that this program and others really wrote
+//! (`protocol/tests/golden`, `broker/storage/tests/golden`, `broker/tests/golden`). A seeded
+//! generator mutates them. In most cases the checksums are then corrected, so that the decoder does
+//! not reject the input at once. `make fuzz SECONDS=60` divides this time among the decoders. By
+//! default, each decoder runs a fixed number of times, which `N` multiplies. `SEED` selects other
+//! mutations. `docs/adr/0006-decoders-are-fuzzed-on-stable.md` explains why the fuzzer is not
+//! guided by coverage.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -54,7 +54,8 @@ impl Schedule {
             && self.until.is_none_or(|until| Instant::now() < until)
     }
 
-    /// The number of frames to send at once: a sixtieth of a second's frames, but at most [`BURST`].
+    /// The number of frames to send at once: a sixtieth of a second's frames, but at most
+    /// [`BURST`].
     fn burst(&self) -> usize {
         self.rate.map_or(BURST, |(_, rate)| usize::try_from(rate / 60).unwrap().clamp(1, BURST))
     }
@@ -80,7 +81,8 @@ pub struct Tally {
     pub closed_by_broker: u64,
     /// Responses with an error instead of a body, by error code.
     pub errors: BTreeMap<ErrorCode, u64>,
-    /// Responses with a body. Some mutations are harmless, and produce errors are reported in the body.
+    /// Responses with a body. Some mutations are harmless, and produce errors are reported in the
+    /// body.
     pub bodies: u64,
 }
 
@@ -138,7 +140,8 @@ fn before_handshake(
     // The broker may close the connection while the bytes are sent.
     drop(raw.send(&generator.make(kind, rng)));
     if kind.is_cut_short() || kind == Kind::Garbage {
-        // The broker may wait for more, because garbage can look like the start of a longer message.
+        // The broker may wait for more, because garbage can look like the start of a longer
+        // message.
         raw.finish();
     } else {
         tally.closed_by_broker += 1;
@@ -177,7 +180,8 @@ fn after_handshake(
             raw.finish();
         }
         let (answers, ended) = answers(&mut raw, tally)?;
-        // The frame that made the broker close the connection is processed; the ones after it are not.
+        // The frame that made the broker close the connection is processed; the ones after it are
+        // not.
         let dealt_with = if ended && !last.ends_connection() {
             (answers + 1).min(kinds.len())
         } else {
@@ -209,8 +213,8 @@ fn burst(rng: &mut Rng, schedule: &Schedule) -> Vec<Kind> {
     kinds
 }
 
-/// Reads responses until that of the sentinel or until the connection ends. Returns their number and whether the connection
-/// ended.
+/// Reads responses until that of the sentinel or until the connection ends. Returns their number
+/// and whether the connection ended.
 fn answers(raw: &mut Raw, tally: &mut Tally) -> io::Result<(usize, bool)> {
     let mut count = 0;
     while let Some(header) = raw.answer()? {

@@ -1,5 +1,5 @@
-//! Thousands of connections: how much memory each takes, that connections above the limit are refused, and that clients
-//! without a handshake cannot keep others out.
+//! Thousands of connections: how much memory each takes, that connections above the limit are
+//! refused, and that clients without a handshake cannot keep others out.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -27,7 +27,8 @@ const CLOSED: &str = "thalweg_connections_closed_total";
 /// For tests that count connections exactly. The console's sampler opens its own after ten seconds.
 const NO_CONSOLE: &str = "http_api=off";
 
-/// The requested number of connections, reduced to what the file descriptor limit of this process allows.
+/// The requested number of connections, reduced to what the file descriptor limit of this process
+/// allows.
 fn connections() -> usize {
     let wanted = number("CONNECTIONS").unwrap_or(CONNECTIONS);
     let mut limit = getrlimit(Resource::Nofile);
@@ -127,7 +128,8 @@ fn thousands_of_idle_connections_are_held() {
     let count = connections();
     let broker = roomy(&temp, "data", count);
     let asked = large_request();
-    // Send a request on each connection first, because a buffer takes no memory until it is written to.
+    // Send a request on each connection first, because a buffer takes no memory until it is written
+    // to.
     let open = || {
         let mut raw = Raw::open(&broker.address)?;
         raw.send(&asked)?;
@@ -188,14 +190,16 @@ fn refused_requests_are_logged_with_their_setting() {
 #[test]
 fn unfinished_handshakes_keep_no_client_out() {
     let temp = tempfile::tempdir().unwrap();
-    // A client gives up before idle strangers are disconnected, so it must get in without waiting for that.
+    // A client gives up before idle strangers are disconnected, so it must get in without waiting
+    // for that.
     let settings = ["limits.handshakes_max=100", "limits.handshake_ms_max=5m", "log.level=error"];
     let broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
     let runtime = runtime();
     let mut slowest = Duration::ZERO;
     let mut strangers: Vec<Raw> = Vec::new();
     for _ in 0..20 {
-        // Twice as many connections as may be in their handshake. Each sends the first byte of the preface and nothing more.
+        // Twice as many connections as may be in their handshake. Each sends the first byte of the
+        // preface and nothing more.
         for _ in 0..200 {
             let mut raw = Raw::connect(&broker.address).unwrap();
             drop(raw.send(b"T"));

@@ -18,10 +18,12 @@ use crate::raw::{greeting, request};
 /// The request header: API, version, correlation, timeout, number of tags.
 const HEADER: usize = 2 + 2 + 4 + 4;
 
-/// The correlation of a request that is sent last. Its response shows that the broker has processed everything before it.
+/// The correlation of a request that is sent last. Its response shows that the broker has processed
+/// everything before it.
 pub const SENTINEL: u32 = u32::MAX;
 
-/// The decompressed size of the decompression bombs, if the format allows it within the size limit for batches.
+/// The decompressed size of the decompression bombs, if the format allows it within the size limit
+/// for batches.
 const BOMB_BYTES: usize = 60 * 1024 * 1024;
 
 /// The material for hostile input.
@@ -47,7 +49,8 @@ impl Generator {
         Self { requests, batches, bombs, topic }
     }
 
-    /// Creates hostile input of this kind. After the handshake, it is one frame with its length prefix.
+    /// Creates hostile input of this kind. After the handshake, it is one frame with its length
+    /// prefix.
     pub fn make(&self, kind: Kind, rng: &mut Rng) -> Vec<u8> {
         match kind {
             Kind::Garbage => garbage(rng, 1..2000),
@@ -158,7 +161,8 @@ const FOREIGN: &[&[u8]] = &[
     b"SSH-2.0-OpenSSH_9.9\r\n",
 ];
 
-/// Sets the timeout of a golden request to 50 ms, so that no request waits as long as its test vector says.
+/// Sets the timeout of a golden request to 50 ms, so that no request waits as long as its test
+/// vector says.
 fn with_short_timeout(mut frame: Vec<u8>) -> Vec<u8> {
     if let Some(timeout) = frame.get_mut(8..HEADER) {
         timeout.copy_from_slice(&50_u32.to_be_bytes());
@@ -200,7 +204,8 @@ fn batch(codec: Compression, records: i64, bytes: usize) -> Vec<u8> {
     builder.build(id, epoch, sequence).to_vec()
 }
 
-/// Small batches that decompress to as much as their codec allows, and one that declares a decompressed size of 1 GiB.
+/// Small batches that decompress to as much as their codec allows, and one that declares a
+/// decompressed size of 1 GiB.
 fn bombs() -> Vec<Vec<u8>> {
     let sizes = [BOMB_BYTES, 16 * 1024 * 1024, BOMB_BYTES, BOMB_BYTES];
     let mut bombs: Vec<_> =
@@ -219,7 +224,8 @@ fn bombs() -> Vec<Vec<u8>> {
     bombs
 }
 
-/// A zstd frame of 8,192 blocks, each 128 KiB of one repeated byte: 32 KiB that decompress to 1 GiB.
+/// A zstd frame of 8,192 blocks, each 128 KiB of one repeated byte: 32 KiB that decompress to 1
+/// GiB.
 fn zstd_gib() -> Vec<u8> {
     const BLOCKS: u32 = 8192;
     // Magic number, a descriptor without content size, and a window of 128 KiB.

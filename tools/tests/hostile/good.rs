@@ -1,5 +1,5 @@
-//! A well-behaved client that runs at the same time as the hostile ones. Checks its acknowledged records and measures its
-//! latencies.
+//! A well-behaved client that runs at the same time as the hostile ones. Checks its acknowledged
+//! records and measures its latencies.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -103,8 +103,8 @@ pub async fn check(client: &Client, count: u64) {
     assert_eq!(next, count, "the stored records differ from the acknowledged ones");
 }
 
-/// Publishes at a fixed rate and measures the latency of each record from the time it was due. Each record is its own batch
-/// and is acknowledged once it is written.
+/// Publishes at a fixed rate and measures the latency of each record from the time it was due. Each
+/// record is its own batch and is acknowledged once it is written.
 pub async fn at_rate(client: &Client, rate: u32, time: Duration) -> Figures {
     let producer =
         client.producer().acks(Acks::Leader).linger(Duration::ZERO).build().await.unwrap();

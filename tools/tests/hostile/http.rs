@@ -1,5 +1,5 @@
-//! Sends hostile requests to the HTTP port. Health checks and metrics must still be answered, and the broker's memory must
-//! not grow much.
+//! Sends hostile requests to the HTTP port. Health checks and metrics must still be answered, and
+//! the broker's memory must not grow much.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -60,8 +60,8 @@ fn connect(address: &str) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Requests metrics and health like Prometheus and an orchestrator, until stopped. Returns the number of requests and the
-/// longest latency.
+/// Requests metrics and health like Prometheus and an orchestrator, until stopped. Returns the
+/// number of requests and the longest latency.
 fn ask(broker: &Broker, stop: &AtomicBool) -> (u64, Duration) {
     let (mut asked, mut slowest) = (0, Duration::ZERO);
     while !stop.load(Ordering::Relaxed) {
@@ -76,7 +76,8 @@ fn ask(broker: &Broker, stop: &AtomicBool) -> (u64, Duration) {
     (asked, slowest)
 }
 
-/// Holds connections that send a byte now and then. Replaces each one that is closed, and returns how many that were.
+/// Holds connections that send a byte now and then. Replaces each one that is closed, and returns
+/// how many that were.
 fn dribble(address: &str, stop: &AtomicBool) -> u64 {
     let line = b"GET /healthz HTTP/1.1\r\nX: ".iter().chain(std::iter::repeat(&b'y'));
     let (mut held, mut closed): (Vec<(TcpStream, usize)>, u64) = (Vec::new(), 0);

@@ -1,5 +1,5 @@
-//! Altered requests in Kafka's protocol, while a well-behaved client is running. The broker must respond to each one or close its
-//! connection.
+//! Altered requests in Kafka's protocol, while a well-behaved client is running. The broker must
+//! respond to each one or close its connection.
 
 use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,7 +31,8 @@ const CLIENTS: u64 = 16;
 /// The correlation id of the valid request behind each altered one.
 const SENTINEL: i32 = 0x5e47_14e1;
 
-/// Longer than the broker needs for any request here that does not wait for other members of a group.
+/// Longer than the broker needs for any request here that does not wait for other members of a
+/// group.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
 /// When to stop.
@@ -132,7 +133,8 @@ fn attack(address: &str, requests: &[Vec<u8>], counts: &Counts, goal: Goal, mut 
     }
 }
 
-/// Reads responses until that of the sentinel. Returns false if the broker closes the connection instead.
+/// Reads responses until that of the sentinel. Returns false if the broker closes the connection
+/// instead.
 fn is_answered(raw: &mut Raw) -> io::Result<bool> {
     while let Some(frame) = raw.frame()? {
         if frame.starts_with(&SENTINEL.to_be_bytes()) {

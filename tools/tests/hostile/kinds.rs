@@ -36,8 +36,8 @@ impl Kind {
         Self::NoHandshake,
     ];
 
-    /// Each kind is sent as often as it is listed here. Kinds that end the connection are rarer, because nothing can follow
-    /// them.
+    /// Each kind is sent as often as it is listed here. Kinds that end the connection are rarer,
+    /// because nothing can follow them.
     pub const AFTER_HANDSHAKE: [Self; 32] = [
         Self::UnknownRequest,
         Self::UnknownRequest,

@@ -1,10 +1,12 @@
-//! Sends malformed frames to a real broker and checks that it keeps running, serves other clients and does not use much more
-//! memory. It must respond to each malformed frame with a specific error, or close the connection and count the reason.
+//! Sends malformed frames to a real broker and checks that it keeps running, serves other clients
+//! and does not use much more memory. It must respond to each malformed frame with a specific
+//! error, or close the connection and count the reason.
 //!
-//! `storm` sends malformed frames of every kind: 100,000 by default, times `N`, or for `FUZZ_SECONDS`. `SEED` is the
-//! first seed. `kafka` sends altered requests in Kafka's protocol. `foreign` speaks protocols that are not served.
-//! `crowds` opens thousands of silent, slow and idle connections and measures their memory. `readers` never reads
-//! its responses. `benches/hostile` measures the effect on a well-behaved client.
+//! `storm` sends malformed frames of every kind: 100,000 by default, times `N`, or for
+//! `FUZZ_SECONDS`. `SEED` is the first seed. `kafka` sends altered requests in Kafka's protocol.
+//! `foreign` speaks protocols that are not served. `crowds` opens thousands of silent, slow and
+//! idle connections and measures their memory. `readers` never reads its responses.
+//! `benches/hostile` measures the effect on a well-behaved client.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -57,7 +57,8 @@ fn unread_responses_use_little_memory() {
         .map(|number| {
             let mut raw = Raw::open(&broker.address).unwrap();
             let asked = asked[number % asked.len()].repeat(200);
-            // The socket becomes full more than once, because the broker continues reading up to its limit.
+            // The socket becomes full more than once, because the broker continues reading up to
+            // its limit.
             for _ in 0..20 {
                 stalled += usize::from(stuff(&mut raw, &asked, 64 << 20).unwrap());
                 std::thread::sleep(Duration::from_millis(1));

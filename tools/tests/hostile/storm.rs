@@ -1,4 +1,5 @@
-//! Several hostile clients send malformed frames of every kind, while a well-behaved client is running.
+//! Several hostile clients send malformed frames of every kind, while a well-behaved client is
+//! running.
 
 use std::time::{Duration, Instant};
 
@@ -79,7 +80,8 @@ pub fn run_attackers(
     tally
 }
 
-/// Checks that the broker has counted a reason for each connection it closed, and that no task has panicked.
+/// Checks that the broker has counted a reason for each connection it closed, and that no task has
+/// panicked.
 fn reasons_are_counted(broker: &Broker, tally: &Tally) {
     const CLOSED: &str = "thalweg_connections_closed_total";
     let least = count(tally.closed_by_broker);

@@ -61,7 +61,8 @@ impl Load {
             let all =
                 |read| stopped.load(Ordering::Acquire) && read == count.load(Ordering::Acquire);
             while !all(read) {
-                // The producer may have stopped after its last record was read, so no further record may arrive.
+                // The producer may have stopped after its last record was read, so no further
+                // record may arrive.
                 let next = tokio::time::timeout(Duration::from_millis(200), consumer.next()).await;
                 let Ok(next) = next else { continue };
                 assert_eq!(next.unwrap().unwrap().value.unwrap().len(), VALUE_BYTES);

@@ -1,9 +1,9 @@
 //! Tests metrics, alerts and dashboard with a real Prometheus, which scrapes a broker under load.
 //!
-//! Results of PromQL queries must match the counts of the load. `promtool` checks the format of the metrics and tests every
-//! alert. Queries of the dashboard and of the alerts may only use existing metrics and labels.
-//! The table of the alerts in `docs/operating/alerts.md` must be complete.
-//! The kinds in the list of problems must match the alerts.
+//! Results of PromQL queries must match the counts of the load. `promtool` checks the format of the
+//! metrics and tests every alert. Queries of the dashboard and of the alerts may only use existing
+//! metrics and labels. The table of the alerts in `docs/operating/alerts.md` must be complete. The
+//! kinds in the list of problems must match the alerts.
 //!
 //! `scripts/debian-package.sh` provides Prometheus.
 #![allow(
@@ -34,7 +34,8 @@ fn project() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
 }
 
-/// One of the Prometheus programs, from `PATH` or from where `scripts/debian-package.sh` unpacks it.
+/// One of the Prometheus programs, from `PATH` or from where `scripts/debian-package.sh` unpacks
+/// it.
 fn program(name: &str) -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let unpacked = project().join("target/prometheus/usr/bin");

@@ -91,7 +91,8 @@ async fn every_query_of_the_dashboard_is_answered(prometheus: &Prometheus) {
     for query in queries {
         let asked = query.replace("$__rate_interval", "5s").replace("$instance", ".*");
         let answered = || !prometheus.query(&asked).is_empty();
-        // This broker has no replication lag, certificate or queue, and error counters only exist after an error.
+        // This broker has no replication lag, certificate or queue, and error counters only exist
+        // after an error.
         let may_be_empty = [
             "changes(",
             "_replication_lag_",
@@ -115,8 +116,8 @@ fn promtool_accepts(text: &str) {
     assert_eq!((ran.code, &*ran.stdout, &*ran.stderr), (0, "", ""));
 }
 
-/// Totals must be exact. The results of `increase` may differ by what Prometheus extrapolates: at most 1.1 scrape intervals
-/// before the first and after the last sample.
+/// Totals must be exact. The results of `increase` may differ by what Prometheus extrapolates: at
+/// most 1.1 scrape intervals before the first and after the last sample.
 async fn increases_match(prometheus: &Prometheus, done: &Done) {
     let value = async |query: &str| some(prometheus, query).await;
     let batches = value("thalweg_produced_batches_total{topic=\"load\"}").await;
@@ -149,7 +150,8 @@ async fn increases_match(prometheus: &Prometheus, done: &Done) {
     }
 }
 
-/// Waits for a result. There is none for a moment after a scrape that took longer than the interval.
+/// Waits for a result. There is none for a moment after a scrape that took longer than the
+/// interval.
 async fn some(prometheus: &Prometheus, query: &str) -> f64 {
     until(query, || prometheus.value(query)).await
 }

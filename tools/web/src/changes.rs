@@ -1,7 +1,7 @@
 //! Refuses changes where only reading is allowed, and logs the others.
 //!
-//! The brokers' audit log has a change with its user, but with the address of the client in this process. Only this log has the
-//! caller's address.
+//! The brokers' audit log has a change with its user, but with the address of the client in this
+//! process. Only this log has the caller's address.
 
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::StatusCode;
@@ -52,7 +52,8 @@ pub(crate) async fn guard_changes(
     let caller = Caller::from_request_parts(&mut parts, &web).await?;
     let address =
         parts.extensions.get::<Connection>().map(|it| tracing::field::display(it.address));
-    // Before the change, which goes on if the caller disconnects. Without the query, which may hold a record's key.
+    // Before the change, which goes on if the caller disconnects. Without the query, which may hold
+    // a record's key.
     let (user, method, path) = (caller.user(), parts.method.as_str(), parts.uri.path());
     if effect == Effect::Publishes {
         tracing::debug!(user, address, path, "records are published or worked on over HTTP");

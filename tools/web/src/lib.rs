@@ -2,8 +2,9 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! Each request is served by a client that has its caller's credentials, so rights, quotas and audit apply as for any other
-//! client. This package opens no socket and knows no broker's internals: a broker or `thalweg console` serves the router.
+//! Each request is served by a client that has its caller's credentials, so rights, quotas and
+//! audit apply as for any other client. This package opens no socket and knows no broker's
+//! internals: a broker or `thalweg console` serves the router.
 //!
 //! One thread serves all requests, so that they cannot delay the broker's other work. Besides the
 //! limits in `docs/develop/http-api.md`, a broker has these:

@@ -6,8 +6,9 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b
 
 /// A name as one segment of a path.
 ///
-/// Browsers and curl remove the segments `.` and `..` even if they are percent-encoded, and an empty segment matches no
-/// route. These names get a `~` in front, as do the names that would look the same afterwards.
+/// Browsers and curl remove the segments `.` and `..` even if they are percent-encoded, and an
+/// empty segment matches no route. These names get a `~` in front, as do the names that would look
+/// the same afterwards.
 pub(crate) fn segment(name: &str) -> String {
     let prefix = if needs_prefix(name) { "~" } else { "" };
     format!("{prefix}{}", utf8_percent_encode(name, RESERVED))

@@ -34,7 +34,8 @@ pub(crate) fn document(routes: &[Route]) -> Value {
     })
 }
 
-/// A type has different required fields in the two directions, so only responses refer to named schemas.
+/// A type has different required fields in the two directions, so only responses refer to named
+/// schemas.
 struct Schemas {
     requests: SchemaGenerator,
     responses: SchemaGenerator,

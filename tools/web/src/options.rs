@@ -48,7 +48,8 @@ pub enum Access {
     Open(ClientBuilder),
     /// Everybody who knows the token uses this client.
     Token { token: String, client: ClientBuilder },
-    /// [`Connection::logins`] checks the credentials of each request, and the client logs in with the same credentials.
+    /// [`Connection::logins`] checks the credentials of each request, and the client logs in with
+    /// the same credentials.
     Logins,
 }
 
@@ -63,7 +64,8 @@ pub struct Connection {
     pub waits: Option<Arc<dyn Waits>>,
 }
 
-/// Counts the waits of workers, for jobs or for their turns to acknowledge, apart from all other requests.
+/// Counts the waits of workers, for jobs or for their turns to acknowledge, apart from all other
+/// requests.
 pub trait Waits: Send + Sync {
     /// Counts this request as a wait from now on. The error says which limit was reached.
     fn begin(&self) -> Result<(), String>;
@@ -74,7 +76,8 @@ pub trait Logins: Send + Sync {
     fn check(&self, credentials: Option<Credentials>) -> BoxFuture<'_, Result<Login, HttpError>>;
 }
 
-/// Reaches an OIDC provider as the console's client. An error with the status 401 is the provider's refusal.
+/// Reaches an OIDC provider as the console's client. An error with the status 401 is the provider's
+/// refusal.
 pub trait Provider: Send + Sync {
     fn issuer(&self) -> &str;
 

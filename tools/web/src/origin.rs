@@ -1,4 +1,5 @@
-//! Keeps foreign web pages out. A browser sends their requests from the user's machine, and with the user's cookies.
+//! Keeps foreign web pages out. A browser sends their requests from the user's machine, and with
+//! the user's cookies.
 //!
 //! The pages of the origins in `http_origins` may use the API, but never with those cookies.
 
@@ -90,7 +91,8 @@ pub(crate) fn check(request: &Parts, options: &Options) -> Result<(), HttpError>
     Ok(())
 }
 
-/// Refuses names whose owner could point them at this server, which would make the owner's pages its origin (DNS rebinding).
+/// Refuses names whose owner could point them at this server, which would make the owner's pages
+/// its origin (DNS rebinding).
 fn check_host(host: &str, options: &Options) -> Result<(), HttpError> {
     let authority = host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
     let name = authority.as_ref().map_or("", Authority::host).trim_matches(['[', ']']);
@@ -134,7 +136,8 @@ fn foreign(message: String) -> HttpError {
     HttpError::new(StatusCode::FORBIDDEN, "foreign_origin", message)
 }
 
-/// Forbids browsers to show a response to another origin, or to run anything but the console's own script.
+/// Forbids browsers to show a response to another origin, or to run anything but the console's own
+/// script.
 pub(crate) fn protect(response: &mut HeaderMap) {
     for (name, value) in [
         (CONTENT_SECURITY_POLICY, POLICY),

@@ -1,6 +1,7 @@
 //! Passes the REST API of the schema registry on to the brokers, with the caller's client.
 //!
-//! The broker that leads `_schemas` knows the routes. So they are not in the table from which the OpenAPI document is made.
+//! The broker that leads `_schemas` knows the routes. So they are not in the table from which the
+//! OpenAPI document is made.
 
 use axum::Extension;
 use axum::http::header::{CONTENT_TYPE, USER_AGENT};
@@ -18,7 +19,8 @@ pub(crate) const REGISTRY_PREFIX: &str = "/registry";
 
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
-/// The header of clients that ignore unknown members of responses. A call has no headers, so its absence becomes a parameter.
+/// The header of clients that ignore unknown members of responses. A call has no headers, so its
+/// absence becomes a parameter.
 const ACCEPTS_UNKNOWN: &str = "confluent-accept-unknown-properties";
 const REFUSES_UNKNOWN: &str = "acceptUnknownProperties=false";
 
@@ -30,7 +32,8 @@ const FORBIDDEN: u16 = 40301;
 const TOO_LARGE: u16 = 42209;
 const TIMED_OUT: u16 = 50002;
 
-/// The method, and the path from the registry's root with its query. Each request to the registry has it as an extension.
+/// The method, and the path from the registry's root with its query. Each request to the registry
+/// has it as an extension.
 #[derive(Clone)]
 pub(crate) struct RegistryTarget {
     method: Method,

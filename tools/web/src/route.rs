@@ -43,7 +43,8 @@ impl Content {
 }
 
 impl Route {
-    /// A GET must neither change nor search anything: a foreign page can cause it, though not read its response.
+    /// A GET must neither change nor search anything: a foreign page can cause it, though not read
+    /// its response.
     pub(crate) fn get<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
         Self::new(Method::GET, path, routing::get(handler)).changes_nothing()
     }

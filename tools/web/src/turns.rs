@@ -10,7 +10,8 @@ use tokio::time::timeout;
 /// Fewer than the 64 requests of a connection, which publications need too.
 const TURNS_MAX: usize = 48;
 
-/// Longer work goes on without its turn, so that a leader that is down does not hold up the other leaders.
+/// Longer work goes on without its turn, so that a leader that is down does not hold up the other
+/// leaders.
 const TURN_TIME_MAX: Duration = Duration::from_secs(1);
 
 const WAIT_MAX: Duration = Duration::from_secs(10);

@@ -19,7 +19,8 @@ use crate::turns::Turns;
 /// The memory for the bodies of all requests.
 const BODIES_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// The memory for the newest and the received records of all requests. Separate, so that slow readers cannot stop publishing.
+/// The memory for the newest and the received records of all requests. Separate, so that slow
+/// readers cannot stop publishing.
 const NEWEST_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The memory for the letters of all redrives, of which each takes about 100 bytes.

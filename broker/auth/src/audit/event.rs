@@ -114,7 +114,8 @@ impl Entry {
         Self { detail: detail.to_owned(), ..self }
     }
 
-    /// The entry without the fields in which similar events differ. Each start of a job may have another client id.
+    /// The entry without the fields in which similar events differ. Each start of a job may have
+    /// another client id.
     pub(super) fn of_resource(&self) -> Self {
         Self { client_id: String::new(), ..self.clone().with_detail("") }
     }
@@ -141,7 +142,8 @@ fn utc(time: TimestampMs) -> String {
     format!("{}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z", time.date())
 }
 
-/// JSON allows characters that end a line in some viewers, command a terminal, or reverse the text around them.
+/// JSON allows characters that end a line in some viewers, command a terminal, or reverse the text
+/// around them.
 fn escape_for_terminals(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for char in json.chars() {

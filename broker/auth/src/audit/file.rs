@@ -5,7 +5,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
-/// Appends the lines and syncs them. Opens the file each time, so that a rotation only has to move it away.
+/// Appends the lines and syncs them. Opens the file each time, so that a rotation only has to move
+/// it away.
 pub(super) fn append(path: &Path, lines: &[String]) -> io::Result<()> {
     let mut file = OpenOptions::new().append(true).create(true).mode(0o600).open(path)?;
     let metadata = file.metadata()?;

@@ -21,7 +21,8 @@ use crate::status::Status;
 /// Equal logins, denials and attempts within this time share a line.
 const PERIOD: Duration = Duration::from_mins(1);
 
-/// Lines that wait for the file. Further changes go to the broker's log, and further logins and denials are dropped.
+/// Lines that wait for the file. Further changes go to the broker's log, and further logins and
+/// denials are dropped.
 pub(super) const QUEUE_LINES_MAX: usize = 10_000;
 
 /// The audit log of one broker. Cheap to clone.
@@ -167,7 +168,8 @@ impl Audit {
     }
 }
 
-/// Logs a line that the file could not take. It is a warning, so that `log.level = "warn"` does not lose it.
+/// Logs a line that the file could not take. It is a warning, so that `log.level = "warn"` does not
+/// lose it.
 fn divert(line: &str) {
     tracing::warn!(target: "audit", "{line}");
 }

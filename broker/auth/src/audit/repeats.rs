@@ -1,4 +1,5 @@
-//! Decides which events get a line. The others are counted, and their count gets a line at the end of the period.
+//! Decides which events get a line. The others are counted, and their count gets a line at the end
+//! of the period.
 //!
 //! Consumers that assign partitions to themselves commit as an operator does. So a caller gets only
 //! a few lines in a period for the offsets of a group, or for the aborts of a transactional id.
@@ -8,10 +9,12 @@ use std::mem;
 
 use super::event::{AuditOutcome, Entry};
 
-/// Different events of one outcome in a period. Each outcome has its own bound, so that failed logins cannot hide denials.
+/// Different events of one outcome in a period. Each outcome has its own bound, so that failed
+/// logins cannot hide denials.
 pub(super) const EVENTS_MAX: usize = 5_000;
 
-/// Lines for [similar](Counting::Similar) events in a period: enough for an operator, and few for a program.
+/// Lines for [similar](Counting::Similar) events in a period: enough for an operator, and few for a
+/// program.
 pub(super) const SIMILAR_LINES_MAX: u64 = 5;
 
 /// Which events count as repeats.
@@ -21,8 +24,8 @@ pub enum Counting {
     Never,
     /// The first of equal events gets a line.
     Equal,
-    /// The first few of the events that differ only in their detail get a line. For changes that programs make in their
-    /// ordinary work, too.
+    /// The first few of the events that differ only in their detail get a line. For changes that
+    /// programs make in their ordinary work, too.
     Similar,
 }
 
@@ -39,7 +42,8 @@ pub(super) enum Seen {
 #[derive(Debug, Default)]
 pub(super) struct Repeats {
     by_outcome: BTreeMap<AuditOutcome, Tallies>,
-    /// Similar events beyond the bound, so that the flood of one user hides no change of another user.
+    /// Similar events beyond the bound, so that the flood of one user hides no change of another
+    /// user.
     by_principal: Tallies,
 }
 
@@ -71,7 +75,8 @@ impl Repeats {
         }
     }
 
-    /// Begins a new period. Returns the latest of each kind of events that was repeated in the last period, with its count.
+    /// Begins a new period. Returns the latest of each kind of events that was repeated in the last
+    /// period, with its count.
     pub(super) fn end_period(&mut self) -> impl Iterator<Item = (Entry, u64)> + use<> {
         let Self { by_outcome, by_principal } = mem::take(self);
         let all = by_outcome.into_values().chain([by_principal]).flat_map(|tallies| tallies.0);

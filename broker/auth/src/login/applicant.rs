@@ -25,7 +25,8 @@ pub struct Applicant {
     /// Those of its listener.
     pub logins: Logins,
     pub is_encrypted: bool,
-    /// Whether secrets may travel: with TLS, on a loopback listener, or by `access.allow_cleartext`.
+    /// Whether secrets may travel: with TLS, on a loopback listener, or by
+    /// `access.allow_cleartext`.
     pub is_confidential: bool,
     /// The name in its verified certificate.
     pub certificate_user: Option<String>,

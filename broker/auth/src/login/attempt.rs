@@ -52,7 +52,8 @@ pub struct Step {
 }
 
 impl Attempt {
-    /// Begins a login with the mechanism that the client names. `current` is the session that the connection has already.
+    /// Begins a login with the mechanism that the client names. `current` is the session that the
+    /// connection has already.
     pub fn begin(
         authenticator: &Arc<Authenticator>,
         applicant: &Applicant,
@@ -85,7 +86,8 @@ impl Attempt {
         self.mechanism
     }
 
-    /// Answers the client's next token. May wait: for a turn of the address, for a thread, or for the issuer's keys.
+    /// Answers the client's next token. May wait: for a turn of the address, for a thread, or for
+    /// the issuer's keys.
     pub async fn step(&mut self, token: &[u8]) -> Result<Step, LoginError> {
         let state = std::mem::replace(&mut self.state, State::Checking);
         let step = match (state, self.mechanism) {
@@ -150,7 +152,8 @@ impl Attempt {
         let PlainLogin { user, password } = PlainLogin::parse(token)?;
         self.claimed = Some(user.to_owned());
         let Authenticator { credentials, passwords, .. } = &*self.authenticator;
-        // With decoys for missing hashes, a failure takes the same time whether the user exists or not.
+        // With decoys for missing hashes, a failure takes the same time whether the user exists or
+        // not.
         let find = |hash: &ScramHash| credentials.find_or_decoy(user, *hash, &self.images);
         let candidates = ScramHash::ALL.iter().map(find).collect();
         let credential = passwords.check(user, password, candidates).await;

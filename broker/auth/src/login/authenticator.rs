@@ -61,7 +61,8 @@ impl Authenticator {
         self.issuer.as_ref()?.console_client()
     }
 
-    /// The session of a client that begins its requests without a mechanism: by its certificate, or anonymous.
+    /// The session of a client that begins its requests without a mechanism: by its certificate, or
+    /// anonymous.
     pub fn without_mechanism(&self, applicant: &Applicant) -> Result<Session, LoginError> {
         let principal = applicant.implicit_principal();
         let principal = principal.and_then(|it| self.refuse_group_name(&it).map(|()| it));
@@ -94,7 +95,8 @@ impl Authenticator {
         self.connections.open(&session.principal, image)
     }
 
-    /// Waits until the password of `session` is changed or its user removed. Never ends for other sessions.
+    /// Waits until the password of `session` is changed or its user removed. Never ends for other
+    /// sessions.
     pub async fn revoked(&self, session: &Session, images: Images, watches: &Arc<ImageWatches>) {
         match &session.basis {
             Basis::Password(credential) => {
@@ -119,7 +121,8 @@ impl Authenticator {
         self.audit.record(&AuditEvent { principal, request: login.name(), detail, ..event });
     }
 
-    /// Records a failed login. `principal` must exist: an unknown name may be a password in the wrong field.
+    /// Records a failed login. `principal` must exist: an unknown name may be a password in the
+    /// wrong field.
     pub(super) fn failed(
         &self,
         applicant: &Applicant,

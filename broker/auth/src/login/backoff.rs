@@ -1,8 +1,9 @@
 //! Limits the guesses of one address.
 //!
-//! An address has a fixed number of turns. Each check of a password or token takes a turn, or waits for one. A success returns
-//! the turn at once, a failure or a disconnect only after a second. So an address cannot guess faster with many connections,
-//! nor fill the queue of password checks, while clients with the right password are not slowed down.
+//! An address has a fixed number of turns. Each check of a password or token takes a turn, or waits
+//! for one. A success returns the turn at once, a failure or a disconnect only after a second. So
+//! an address cannot guess faster with many connections, nor fill the queue of password checks,
+//! while clients with the right password are not slowed down.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

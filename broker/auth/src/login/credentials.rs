@@ -45,7 +45,8 @@ impl Credentials {
         images.borrow().access().user(user)?.credential(hash).cloned()
     }
 
-    /// The credential against which a login is checked. An unknown user fails at the same step as a wrong password.
+    /// The credential against which a login is checked. An unknown user fails at the same step as a
+    /// wrong password.
     pub(super) fn find_or_decoy(
         &self,
         user: &str,

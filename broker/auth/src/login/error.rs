@@ -46,7 +46,8 @@ pub enum LoginError {
 }
 
 impl LoginError {
-    /// Whether the same login may succeed later. Clients give up after an error, but retry after a closed connection.
+    /// Whether the same login may succeed later. Clients give up after an error, but retry after a
+    /// closed connection.
     pub const fn is_temporary(&self) -> bool {
         matches!(self, Self::Token(TokenError::KeysUnavailable | TokenError::KeyNotFetched))
     }

@@ -13,7 +13,8 @@ use super::credentials::Images;
 use super::error::LoginError;
 use super::session::Session;
 
-/// The credentials of a request, or of the console's form. Not `Debug`, so that no log can show a secret.
+/// The credentials of a request, or of the console's form. Not `Debug`, so that no log can show a
+/// secret.
 pub enum HttpCredentials {
     /// Unlike Basic, the form allows a colon in the user's name.
     Password {

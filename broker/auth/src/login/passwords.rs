@@ -1,7 +1,7 @@
 //! Checks the passwords of PLAIN and of HTTP's Basic, which the broker has to salt itself.
 //!
-//! A check takes milliseconds, so few run at once, and none on a worker thread. The number of waiting checks is bounded by
-//! that of the connections before their login.
+//! A check takes milliseconds, so few run at once, and none on a worker thread. The number of
+//! waiting checks is bounded by that of the connections before their login.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

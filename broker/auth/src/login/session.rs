@@ -42,7 +42,8 @@ impl Session {
         }
     }
 
-    /// The time from the login until the client has to log in again. Only with a token; at least a millisecond.
+    /// The time from the login until the client has to log in again. Only with a token; at least a
+    /// millisecond.
     pub const fn lifetime(&self) -> Option<Duration> {
         match self.basis {
             Basis::Token { lifetime, .. } => Some(lifetime),

@@ -1,7 +1,7 @@
 //! The console as a client of the issuer: its id and secret, and the issuer's endpoints.
 //!
-//! Knows no browser and trusts no token. The console binds each login to its browser, and then logs in with the token as any
-//! other client does.
+//! Knows no browser and trusts no token. The console binds each login to its browser, and then logs
+//! in with the token as any other client does.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +24,8 @@ use crate::reload::Reloader;
 /// The time for which a discovery or its failure is reused: anybody can begin a login.
 const DISCOVERY_AGE_MAX: Duration = Duration::from_secs(10);
 
-/// Requests for tokens at a time, of logins and of renewals each. Further requests wait, within their deadline.
+/// Requests for tokens at a time, of logins and of renewals each. Further requests wait, within
+/// their deadline.
 const REQUESTS_MAX: usize = 16;
 
 /// The reason why the issuer has given no login page or no tokens.
@@ -47,7 +48,8 @@ pub struct ConsoleClient {
     clock: Arc<dyn Clock>,
 }
 
-/// Anybody can cause the request of a login, and such requests must not delay the renewals of sessions.
+/// Anybody can cause the request of a login, and such requests must not delay the renewals of
+/// sessions.
 struct Permits {
     logins: Semaphore,
     renewals: Semaphore,
@@ -184,7 +186,8 @@ fn encode(pairs: &[(&str, &str)]) -> String {
     Serializer::new(String::new()).extend_pairs(pairs).finish()
 }
 
-/// Unlike other users of Basic, OAuth first encodes both parts as in a form (RFC 6749, section 2.3.1).
+/// Unlike other users of Basic, OAuth first encodes both parts as in a form (RFC 6749, section
+/// 2.3.1).
 fn basic(id: &str, secret: &str) -> String {
     let [id, secret] = [id, secret].map(|it| byte_serialize(it.as_bytes()).collect::<String>());
     format!("Basic {}", BASE64_STANDARD.encode(format!("{id}:{secret}")))

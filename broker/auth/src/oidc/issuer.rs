@@ -41,7 +41,8 @@ enum Keys {
 }
 
 impl Issuer {
-    /// `None` if no issuer is configured. Does not wait for the issuer: its outage must not keep a broker from starting.
+    /// `None` if no issuer is configured. Does not wait for the issuer: its outage must not keep a
+    /// broker from starting.
     pub(crate) fn start(
         options: &AuthOptions,
         reloader: &Reloader,
@@ -154,7 +155,8 @@ impl DownloadedKeys {
             Err(TokenError::UnknownKey) if known.failure.is_some() => {
                 Err(TokenError::KeysUnavailable)
             }
-            // Clients give up after a refusal, and the issuer may have added the key since the last download.
+            // Clients give up after a refusal, and the issuer may have added the key since the last
+            // download.
             Err(TokenError::UnknownKey) if !may_download => Err(TokenError::KeyNotFetched),
             checked => checked,
         }

@@ -43,7 +43,8 @@ struct Members {
 }
 
 impl KeySet {
-    /// Skips keys of other kinds, such as those for encryption. A set may be left empty: an issuer can withdraw all keys.
+    /// Skips keys of other kinds, such as those for encryption. A set may be left empty: an issuer
+    /// can withdraw all keys.
     pub(super) fn parse(json: &[u8]) -> Result<Self, String> {
         // The parser's own message might quote a file that was named by mistake.
         let Document { keys } = serde_json::from_slice(json).map_err(|error| {
@@ -98,7 +99,8 @@ impl Key {
     }
 }
 
-/// Against the standard, some issuers pad the text, and those that use Java's `BigInteger` begin with a zero.
+/// Against the standard, some issuers pad the text, and those that use Java's `BigInteger` begin
+/// with a zero.
 fn number(text: &str) -> Option<Vec<u8>> {
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()?;
     Some(bytes.into_iter().skip_while(|byte| *byte == 0).collect())

@@ -1,8 +1,8 @@
 //! Checks the bearer tokens of one OIDC issuer.
 //!
-//! `token.rs` and `key_set.rs` are pure. `issuer.rs` keeps the keys current: from a file, or over HTTPS (`download.rs`).
-//! `console_client.rs` sends the requests with which the console logs people in at the issuer.
-//! Keys and URLs inside of a token are never used.
+//! `token.rs` and `key_set.rs` are pure. `issuer.rs` keeps the keys current: from a file, or over
+//! HTTPS (`download.rs`). `console_client.rs` sends the requests with which the console logs people
+//! in at the issuer. Keys and URLs inside of a token are never used.
 //!
 //! The console's client id counts as an audience only if `azp` is absent or names that client.
 //! Between two downloads, a token with an unknown key closes its connection, so that the client

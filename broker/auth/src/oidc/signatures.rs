@@ -15,8 +15,9 @@ static PROVIDER: CryptoProvider = CryptoProvider {
     key_utils: KeyUtils::new_unimplemented(),
 };
 
-/// Makes sure that the process has a provider. A program that embeds the broker keeps its own provider, also one that only a
-/// feature of `jsonwebtoken` selects: that program may sign tokens, which this provider cannot.
+/// Makes sure that the process has a provider. A program that embeds the broker keeps its own
+/// provider, also one that only a feature of `jsonwebtoken` selects: that program may sign tokens,
+/// which this provider cannot.
 pub(super) fn ensure_provider() {
     if CryptoProvider::try_get_default().is_none() {
         // Fails only if another thread has just installed a provider.

@@ -12,12 +12,14 @@ use thalweg_protocol::access::{TOKEN_GROUP_PREFIX, check_user_name};
 use super::key_set::KeySet;
 use super::signatures::ensure_provider;
 
-/// Clients compute with the lifetime of a session in nanoseconds, or pass it to timers of 32 bits, which would overflow.
+/// Clients compute with the lifetime of a session in nanoseconds, or pass it to timers of 32 bits,
+/// which would overflow.
 const LIFETIME_MAX: Duration = Duration::from_hours(24 * 7);
 
 type Claims = Map<String, Value>;
 
-/// A token is refused. The text is also for the client: it has no value of a setting and no part of the token.
+/// A token is refused. The text is also for the client: it has no value of a setting and no part of
+/// the token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     #[error("the token is not a JWT that is signed with RS256, PS256 or ES256")]
@@ -88,7 +90,8 @@ impl TokenRules {
         validation.set_issuer(&[issuer]);
         // Otherwise a token without this claim would pass.
         validation.set_required_spec_claims(&["iss"]);
-        // The library would read the system's clock, and the session needs the remaining time anyway.
+        // The library would read the system's clock, and the session needs the remaining time
+        // anyway.
         validation.validate_exp = false;
         // The library knows no client ids.
         validation.validate_aud = false;
@@ -117,7 +120,8 @@ impl TokenRules {
         Ok(Bearer { user: user.to_owned(), groups: self.groups(&claims)?, lifetime })
     }
 
-    /// A token that has an audience is meant for that audience only, whichever client has asked for the token.
+    /// A token that has an audience is meant for that audience only, whichever client has asked for
+    /// the token.
     fn check_recipient(&self, claims: &Claims) -> Result<(), TokenError> {
         let (named, listed, error) = match claims.get("aud") {
             Some(audience) if self.is_of_console(audience, claims) => return Ok(()),

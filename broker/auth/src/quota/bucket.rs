@@ -7,7 +7,8 @@ use thalweg_base::Monotonic;
 /// A full bucket holds the tokens of this time.
 const BURST: Duration = Duration::from_secs(1);
 
-/// Debt beyond the tokens of this time is forgiven, so that a client that has slowed down is not throttled for days.
+/// Debt beyond the tokens of this time is forgiven, so that a client that has slowed down is not
+/// throttled for days.
 const DEBT_MAX: Duration = Duration::from_mins(5);
 
 /// Counts bytes, or seconds of handling.
@@ -25,7 +26,8 @@ impl Bucket {
         Self { rate, tokens: rate * BURST.as_secs_f64(), refilled: now }
     }
 
-    /// Takes `amount` tokens, and returns the time until the debt is paid. `rate` is the quota in force.
+    /// Takes `amount` tokens, and returns the time until the debt is paid. `rate` is the quota in
+    /// force.
     pub(super) fn take(&mut self, amount: f64, rate: f64, now: Monotonic) -> Duration {
         self.tokens = (self.refill(rate, now) - amount).max(-rate * DEBT_MAX.as_secs_f64());
         Duration::try_from_secs_f64(-self.tokens / rate).unwrap_or_default()

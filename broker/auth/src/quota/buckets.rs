@@ -13,7 +13,8 @@ use thalweg_protocol::access::{NAME_BYTES_MAX, QuotaKey};
 use super::bucket::Bucket;
 use crate::identity::Identity;
 
-/// Clients choose their ids freely. Beyond this many buckets, the new client ids of a user share one bucket.
+/// Clients choose their ids freely. Beyond this many buckets, the new client ids of a user share
+/// one bucket.
 pub(super) const BUCKETS_MAX: usize = 10_000;
 
 /// The least time between two searches for buckets that are no longer needed.

@@ -1,8 +1,9 @@
-//! Quotas: limits on the bytes and the handling time that a user or client id gets from this broker.
+//! Quotas: limits on the bytes and the handling time that a user or client id gets from this
+//! broker.
 //!
-//! Owns the token buckets, and computes how long a connection must pause. Never waits and never refuses a
-//! request: a request is carried out and charged, and the debt delays later requests. The metadata decides which quota
-//! applies to a client.
+//! Owns the token buckets, and computes how long a connection must pause. Never waits and never
+//! refuses a request: a request is carried out and charged, and the debt delays later requests. The
+//! metadata decides which quota applies to a client.
 //!
 //! A debt survives a reconnect, but the first produce of a new connection is always served. Brokers
 //! and heartbeats are not charged. A connection keeps the client id of its first request.

@@ -13,10 +13,12 @@ use super::bucket::Bucket;
 use super::buckets::QuotaBuckets;
 use crate::identity::{Identity, Principal};
 
-/// The longest pause, which is well below the timeouts of clients. The rest of a debt causes further pauses.
+/// The longest pause, which is well below the timeouts of clients. The rest of a debt causes
+/// further pauses.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// A fetch may run up the debt of this time. Otherwise a consumer at its limit would send a stream of tiny fetches.
+/// A fetch may run up the debt of this time. Otherwise a consumer at its limit would send a stream
+/// of tiny fetches.
 const FETCH_CREDIT: Duration = Duration::from_millis(100);
 
 /// Something that a request has used.
@@ -30,8 +32,8 @@ pub enum Charge {
     Handled(Duration),
 }
 
-/// Charges the requests of one connection to its buckets, and follows changes of the quotas. Without a quota, and while
-/// the metadata does not change, a call only reads one atomic value.
+/// Charges the requests of one connection to its buckets, and follows changes of the quotas.
+/// Without a quota, and while the metadata does not change, a call only reads one atomic value.
 #[derive(Debug)]
 pub struct Throttle {
     identity: Identity,

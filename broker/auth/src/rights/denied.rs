@@ -7,8 +7,8 @@ use thalweg_protocol::access::{Operation, ResourceKind};
 use super::resource::Resource;
 use crate::identity::Principal;
 
-/// A refused operation. Its text is the same whether the resource exists or not, and whether an ACL denies the operation or
-/// none allows it.
+/// A refused operation. Its text is the same whether the resource exists or not, and whether an ACL
+/// denies the operation or none allows it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{principal} lacks the right {operation} on {resource}; {remedy}")]
 pub struct Denied {

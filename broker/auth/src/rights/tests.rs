@@ -22,7 +22,8 @@ fn on_topic(name: &str) -> Pattern {
     Pattern::literal(ResourceKind::Topic, name)
 }
 
-/// The rights of a caller on a broker whose super users are `root` and `ANONYMOUS`, if `has_super_users`.
+/// The rights of a caller on a broker whose super users are `root` and `ANONYMOUS`, if
+/// `has_super_users`.
 fn caller(mode: AccessMode, principal: Principal, has_super_users: bool) -> (Rights, AuditCapture) {
     let mut config = BrokerConfig::default();
     config.access.mode = Some(mode);

@@ -1,7 +1,9 @@
 //! Lowers the defaults of the memory budgets for a process with a memory limit.
 //!
-//! Requests that arrive, requests that wait and answers each get an eighth of the limit, compaction and the store a sixteenth each, and the
-//! newest batches, the standing fetches and the fetch sessions a thirty-second each. Nearly half is left for partitions, connections and the page cache. From 2 GiB on, these shares are the usual defaults.
+//! Requests that arrive, requests that wait and answers each get an eighth of the limit, compaction
+//! and the store a sixteenth each, and the newest batches, the standing fetches and the fetch
+//! sessions a thirty-second each. Nearly half is left for partitions, connections and the page
+//! cache. From 2 GiB on, these shares are the usual defaults.
 //!
 //! Invariant: a setting that any source names keeps its value.
 

@@ -7,7 +7,8 @@ use toml::de::{DeTable, DeValue};
 use super::error::{ConfigError, Origin};
 use super::setting::{Raw, SourceSetting};
 
-/// Parses `text` and returns its settings, in the order of their lines. `path` is only used in messages.
+/// Parses `text` and returns its settings, in the order of their lines. `path` is only used in
+/// messages.
 pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<SourceSetting>, ConfigError> {
     let lines = Lines { text };
     let at = |line| Origin::File { path: path.to_owned(), line };
@@ -34,7 +35,8 @@ impl Lines<'_> {
     }
 }
 
-/// Joins the names of tables with dots, so that `[limits]` with `a = 1` and `limits.a = 1` are the same.
+/// Joins the names of tables with dots, so that `[limits]` with `a = 1` and `limits.a = 1` are the
+/// same.
 fn flatten(
     lines: &Lines<'_>,
     prefix: &str,

@@ -1,4 +1,5 @@
-//! The settings of one group, which the metadata stores. They have Kafka's names, and apply to queues.
+//! The settings of one group, which the metadata stores. They have Kafka's names, and apply to
+//! queues.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -6,11 +6,11 @@ use crate::Millis;
 settings! {
     /// Consumer groups and their committed offsets.
     pub struct GroupsConfig in "groups" {
-        /// Partitions of the internal topic `__consumer_offsets`, over which groups are spread. Used when the topic is
-        /// created with the first group; it cannot be changed afterwards.
+        /// Partitions of the internal topic `__consumer_offsets`, over which groups are spread.
+        /// Used when the topic is created with the first group; it cannot be changed afterwards.
         offsets_partitions: u32 = 50, Allowed::Count(1, 10_000);
-        /// The time without a heartbeat after which a member is removed from its group, unless its client chooses
-        /// another.
+        /// The time without a heartbeat after which a member is removed from its group, unless its
+        /// client chooses another.
         session_timeout_ms: Millis = Millis::seconds(10),
             Allowed::Time(Millis::new(100), Millis::hours(1));
         /// The shortest session timeout that a client may choose.
@@ -22,18 +22,19 @@ settings! {
         /// The shortest session timeout that a member of a classic group may choose.
         classic_session_timeout_ms_min: Millis = Millis::seconds(6),
             Allowed::Time(Millis::new(100), Millis::hours(1));
-        /// The time without a heartbeat after which a Kafka consumer with `group.protocol=consumer` is removed from its
-        /// group. These clients cannot choose another.
+        /// The time without a heartbeat after which a Kafka consumer with `group.protocol=consumer`
+        /// is removed from its group. These clients cannot choose another.
         consumer_session_timeout_ms: Millis = Millis::seconds(45),
             Allowed::Time(Millis::new(100), Millis::hours(1));
-        /// How long the first rebalance of a classic group waits for more members. Each new one extends it.
+        /// How long the first rebalance of a classic group waits for more members. Each new one
+        /// extends it.
         initial_delay_ms: Millis = Millis::seconds(3),
             Allowed::Time(Millis::new(0), Millis::minutes(5));
         /// How often members send heartbeats. Partitions move only with heartbeats.
         heartbeat_interval_ms: Millis = Millis::new(500),
             Allowed::Time(Millis::new(10), Millis::minutes(10));
-        /// The time after which a member that has not released a revoked partition is removed from its group, unless
-        /// its client chooses another.
+        /// The time after which a member that has not released a revoked partition is removed from
+        /// its group, unless its client chooses another.
         drain_timeout_ms: Millis = Millis::minutes(1),
             Allowed::Time(Millis::new(100), Millis::hours(1));
         /// The longest drain timeout that a client may choose.
@@ -43,24 +44,25 @@ settings! {
         members_max: u32 = 2_000, Allowed::Count(1, 100_000);
         /// Members of all groups that one broker coordinates.
         members_all_max: u32 = 50_000, Allowed::Count(1, 10_000_000);
-        /// Groups that one broker coordinates. Beyond this number, users with few groups still get a
-        /// share, up to twice the number in all.
+        /// Groups that one broker coordinates. Beyond this number, users with few groups still get
+        /// a share, up to twice the number in all.
         groups_max: u32 = 20_000, Allowed::Count(1, 10_000_000);
         /// The longest commit metadata, in bytes.
         metadata_bytes_max: u32 = 4_096, Allowed::Count(0, 32_768);
         /// How long the offsets of a group are kept after its last member has left.
         offsets_retention_ms: Millis = Millis::hours(7 * 24),
             Allowed::Time(Millis::new(1), Millis::hours(24 * 365 * 100));
-        /// Retention times of single groups, each GROUP=TIME. A name that ends in * means all groups that begin so; the
-        /// first match counts.
+        /// Retention times of single groups, each GROUP=TIME. A name that ends in * means all
+        /// groups that begin so; the first match counts.
         offsets_retention_overrides: Vec<GroupRetention> = Vec::new(),
             Allowed::Form("a list such as \"audit=90d\" or \"console-*=1h\"");
         /// How often the broker looks for expired offsets.
         cleanup_interval_ms: Millis = Millis::minutes(1),
             Allowed::Time(Millis::new(10), Millis::hours(24));
-        /// Whether to go on with groups although a part of `__consumer_offsets` is damaged or missing. Offsets that were
-        /// committed there are lost: a group resumes at its previous commit, or as if it had none. Otherwise the groups
-        /// of that partition cannot be used. One start with this setting is enough: the broker replaces the lost part.
+        /// Whether to go on with groups although a part of `__consumer_offsets` is damaged or
+        /// missing. Offsets that were committed there are lost: a group resumes at its previous
+        /// commit, or as if it had none. Otherwise the groups of that partition cannot be used. One
+        /// start with this setting is enough: the broker replaces the lost part.
         skip_damage: bool = false, Allowed::Form("true or false");
         /// How often the lag of groups is updated for the metrics.
         lag_interval_ms: Millis = Millis::seconds(5),

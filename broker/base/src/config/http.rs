@@ -23,17 +23,18 @@ words! {
 settings! {
     /// The built-in schema registry, and another registry to decode records with.
     pub struct SchemaRegistryConfig in "schema_registry" {
-        /// A port that serves only the built-in registry, at its root and whatever `http_api` says. It follows `tls.mode` and
-        /// `access.mode`. The HTTP port serves the same below /registry.
+        /// A port that serves only the built-in registry, at its root and whatever `http_api` says.
+        /// It follows `tls.mode` and `access.mode`. The HTTP port serves the same below /registry.
         listen: Option<Address> = None, Allowed::Form("HOST:PORT such as \"0.0.0.0:8081\", or \"off\"");
-        /// The part of the built-in registry's memory that the subjects of one topic may take, and that one user may take.
-        /// The value of the broker that leads `_schemas` applies.
+        /// The part of the built-in registry's memory that the subjects of one topic may take, and
+        /// that one user may take. The value of the broker that leads `_schemas` applies.
         share_percent_max: u32 = 20, Allowed::Count(1, 100);
-        /// Whether responses leave out the members on which Confluent's Java clients up to 6.1 fail, unless the request has
-        /// the header Confluent-Accept-Unknown-Properties. The value of the broker that leads `_schemas` applies.
+        /// Whether responses leave out the members on which Confluent's Java clients up to 6.1
+        /// fail, unless the request has the header Confluent-Accept-Unknown-Properties. The value
+        /// of the broker that leads `_schemas` applies.
         old_clients: bool = false, Allowed::Form("true or false");
-        /// The address of another registry with Confluent's API, with whose schemas the HTTP API and the console decode
-        /// records. Not set: the built-in registry.
+        /// The address of another registry with Confluent's API, with whose schemas the HTTP API
+        /// and the console decode records. Not set: the built-in registry.
         url: Option<Text> = None, Allowed::Form("a URL such as \"http://registry.example:8081\"");
         /// The file with the login at the registry: USER:PASSWORD, or a bearer token.
         login_file: Option<PathBuf> = None, FILE;

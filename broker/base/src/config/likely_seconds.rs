@@ -6,7 +6,8 @@ use crate::Millis;
 
 /// A setting in milliseconds whose value is probably in seconds, such as `retention.ms=604800`.
 ///
-/// The value is valid and applies as it is, as in Kafka. Its [`Display`](fmt::Display) text warns of it.
+/// The value is valid and applies as it is, as in Kafka. Its [`Display`](fmt::Display) text warns
+/// of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LikelySeconds {
     key: String,
@@ -16,8 +17,8 @@ pub struct LikelySeconds {
 impl LikelySeconds {
     /// Checks a setting of a topic or a broker. A value with a unit is always meant as it is.
     ///
-    /// Whole hours in seconds are rarely whole minutes in milliseconds: only 1,000 minutes and their multiples are both.
-    /// Records are rarely kept for less than a minute.
+    /// Whole hours in seconds are rarely whole minutes in milliseconds: only 1,000 minutes and
+    /// their multiples are both. Records are rarely kept for less than a minute.
     pub fn find(key: &str, value: &str) -> Option<Self> {
         const HOUR_IN_SECONDS: u64 = 3_600;
         const MINUTE_IN_MS: u64 = 60_000;

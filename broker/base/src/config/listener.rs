@@ -122,8 +122,8 @@ impl Listener {
         Self { address, advertised: None, protocol: Protocol::Auto, security }
     }
 
-    /// The address for clients, once the listener is bound to `port`. If the system has chosen the port, an advertised
-    /// port 0 stands for it, too.
+    /// The address for clients, once the listener is bound to `port`. If the system has chosen the
+    /// port, an advertised port 0 stands for it, too.
     pub fn advertised_at(&self, port: u16) -> Address {
         match &self.advertised {
             Some(advertised) if advertised.port != 0 || self.address.port != 0 => {
@@ -171,7 +171,8 @@ impl Listener {
         Some(listener)
     }
 
-    /// The fields of a listener that is written as a text. Passwords are refused, because such a text may be an option.
+    /// The fields of a listener that is written as a text. Passwords are refused, because such a
+    /// text may be an option.
     fn split(text: &str) -> Option<Vec<(&str, Raw)>> {
         let (place, options) = text.split_once('?').map_or((text, None), |it| (it.0, Some(it.1)));
         let (protocol, address) = place.split_once("://").unwrap_or(("auto", place));

@@ -1,8 +1,8 @@
 //! The settings of brokers and topics, and the source of each value.
 //!
-//! Owns the name, default, range and description of every setting, each in one place, and combines file, environment
-//! and command line. Opens only the configuration file; `opened.rs` also looks whether the data folders are new. The
-//! caller passes the process's environment and arguments.
+//! Owns the name, default, range and description of every setting, each in one place, and combines
+//! file, environment and command line. Opens only the configuration file; `opened.rs` also looks
+//! whether the data folders are new. The caller passes the process's environment and arguments.
 //!
 //! Invariant: every [`BrokerConfig`] and [`TopicConfig`] contains only values within their ranges.
 

@@ -14,8 +14,8 @@ pub(super) fn nearest<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> 
 
 /// The number of differing letters, then that for the whole name, which breaks ties.
 fn closeness(typed: &str, name: &str) -> (usize, usize) {
-    // A correct name in a missing or wrong section counts as two more mistakes. Ignore this for short names, which are
-    // often similar by chance.
+    // A correct name in a missing or wrong section counts as two more mistakes. Ignore this for
+    // short names, which are often similar by chance.
     const SHORT: usize = 4;
     let whole = distance(typed, name);
     let within = |text: &'_ str| text.split_once('.').map_or(0, |(section, _)| section.len() + 1);
@@ -26,7 +26,8 @@ fn closeness(typed: &str, name: &str) -> (usize, usize) {
     (whole.min(distance(typed_in, name_in) + 2), whole)
 }
 
-/// The number of letters to insert, delete, replace or swap to get from `a` to `b`. `-` and `_` are equal.
+/// The number of letters to insert, delete, replace or swap to get from `a` to `b`. `-` and `_` are
+/// equal.
 fn distance(a: &str, b: &str) -> usize {
     let plain = |text: &str| text.replace('-', "_").to_ascii_lowercase();
     strsim::osa_distance(&plain(a), &plain(b))

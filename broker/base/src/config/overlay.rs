@@ -1,5 +1,5 @@
-//! Combines defaults, Kafka's settings, file, environment and command line to one configuration. Later sources take
-//! precedence.
+//! Combines defaults, Kafka's settings, file, environment and command line to one configuration.
+//! Later sources take precedence.
 //!
 //! Owns the order of the sources, the names that each one uses, and the list of all errors.
 
@@ -81,7 +81,8 @@ impl Sources {
         Self::default()
     }
 
-    /// Replaces the default of a setting on behalf of the option `name`. Every other source takes precedence.
+    /// Replaces the default of a setting on behalf of the option `name`. Every other source takes
+    /// precedence.
     #[must_use]
     pub fn default_for(
         mut self,
@@ -173,7 +174,8 @@ impl Sources {
         config
     }
 
-    /// Reads all sources. `may_open` lets an authorizer of Kafka that allows everyone leave access open.
+    /// Reads all sources. `may_open` lets an authorizer of Kafka that allows everyone leave access
+    /// open.
     fn collect(&self, may_open: bool) -> Collected {
         let settings = self.defaults.iter().flat_map(option).collect();
         let mut collected = Collected { settings, ..Collected::default() };
@@ -212,7 +214,8 @@ impl Sources {
         }
         let mut own = Vec::new();
         for property in kafka::parse_properties(path, &text)? {
-            // Both have `listeners`. A misspelt setting for security must not end among the ignored ones.
+            // Both have `listeners`. A misspelt setting for security must not end among the ignored
+            // ones.
             let is_for_security = SECURITY_SECTIONS.iter().any(|it| property.name.starts_with(it));
             if is_for_security || (property.name != "listeners" && is_setting(&property.name)) {
                 own.push(property.sets(&property.name, Raw::Loose(property.value.clone())));
@@ -242,8 +245,9 @@ fn variable(name: &str, value: &str) -> Option<SourceSetting> {
     Some(SourceSetting { key, raw: Raw::Loose(value.to_owned()), origin, alias: None })
 }
 
-/// Detects variables of Kubernetes. If a service is named `thalweg`, `kafka` or `thalweg-…`, every pod gets its addresses:
-/// `THALWEG_SERVICE_HOST`, `THALWEG_PORT=tcp://10.0.0.7:9092`, `THALWEG_PORT_9092_TCP_ADDR` and others.
+/// Detects variables of Kubernetes. If a service is named `thalweg`, `kafka` or `thalweg-…`, every
+/// pod gets its addresses: `THALWEG_SERVICE_HOST`, `THALWEG_PORT=tcp://10.0.0.7:9092`,
+/// `THALWEG_PORT_9092_TCP_ADDR` and others.
 fn is_from_kubernetes(rest: &str, value: &str) -> bool {
     let is_url = ["tcp://", "udp://", "sctp://"].iter().any(|scheme| value.starts_with(scheme));
     let is_service = rest.contains("SERVICE_HOST") || rest.contains("SERVICE_PORT");
@@ -288,7 +292,8 @@ fn leading_name(text: &str) -> &str {
     text.split(ends_name).next().unwrap_or_default()
 }
 
-/// Whether a value must stay out of messages. The name may be misspelt, and a listener's value has names of its own.
+/// Whether a value must stay out of messages. The name may be misspelt, and a listener's value has
+/// names of its own.
 fn may_be_password(key: &str, value: &str) -> bool {
     let key = key.to_ascii_lowercase();
     let is_secret = key.contains("pas") || key.contains("secret");
@@ -296,7 +301,8 @@ fn may_be_password(key: &str, value: &str) -> bool {
 }
 
 impl BrokerConfig {
-    /// Applies defaults, Kafka's settings, file, environment and command line, in this order. Returns all errors.
+    /// Applies defaults, Kafka's settings, file, environment and command line, in this order.
+    /// Returns all errors.
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
         let mut collected = sources.collect(true);
         if collected.is_opened_as_in_kafka && !opened::may_open(&sources.valid_settings()) {
@@ -391,8 +397,8 @@ fn has_password(key: &str, raw: &Raw) -> bool {
     }
 }
 
-/// Warns of times without a unit that are probably in seconds. Of several values for a setting, only the last one
-/// applies.
+/// Warns of times without a unit that are probably in seconds. Of several values for a setting,
+/// only the last one applies.
 fn likely_seconds(settings: &[SourceSetting]) -> Vec<String> {
     let applied = settings.iter().enumerate().filter(|(index, setting)| {
         settings.iter().skip(index + 1).all(|later| later.key != setting.key)

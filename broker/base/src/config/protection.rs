@@ -1,4 +1,5 @@
-//! The protection that results from all settings together: that of each listener, contradictions, and gaps.
+//! The protection that results from all settings together: that of each listener, contradictions,
+//! and gaps.
 
 use thalweg_protocol::access::TOKEN_GROUP_PREFIX;
 
@@ -95,8 +96,8 @@ impl BrokerConfig {
         }
     }
 
-    /// The contradictions in the settings for security, as sentences. A setting that looks like protection and gives none is
-    /// an error, too.
+    /// The contradictions in the settings for security, as sentences. A setting that looks like
+    /// protection and gives none is an error, too.
     pub fn security_errors(&self) -> Vec<String> {
         let mut wrong: Vec<String> = tls_errors(&self.tls, "tls.mode", "tls.").collect();
         let has_client_cas = |it: &Listener| it.security.client_ca_file.is_some();
@@ -267,7 +268,8 @@ impl BrokerConfig {
     }
 }
 
-/// The files that are missing for the mode. `mode_name` and `prefix` spell the names as the user has written them.
+/// The files that are missing for the mode. `mode_name` and `prefix` spell the names as the user
+/// has written them.
 fn tls_errors(tls: &TlsConfig, mode_name: &str, prefix: &str) -> impl Iterator<Item = String> {
     let mode = tls.mode();
     let has_files = tls.key_file.is_some() || tls.client_ca_file.is_some() || tls.ca_file.is_some();

@@ -41,7 +41,8 @@ pub const SECTIONS: &[(&str, &str)] = &[
 ];
 
 impl BrokerConfig {
-    /// The text of `config/broker.toml`: every setting with its description and default, commented out.
+    /// The text of `config/broker.toml`: every setting with its description and default, commented
+    /// out.
     pub fn sample() -> String {
         let defaults = Self::default();
         let mut text = HEAD.to_owned();

@@ -1,6 +1,7 @@
 //! Reading, checking and printing of single settings.
 //!
-//! Owns the macro [`settings`], which declares a setting as one field with its description, type, default and range.
+//! Owns the macro [`settings`], which declares a setting as one field with its description, type,
+//! default and range.
 
 use super::error::{ConfigError, Origin};
 use super::nearest::nearest;
@@ -177,7 +178,8 @@ pub(super) enum Refused {
     Unknown,
     /// The value is not allowed. Contains the allowed values.
     Value(String),
-    /// A key within the value is unknown. Contains the key, its line, and the most similar known key.
+    /// A key within the value is unknown. Contains the key, its line, and the most similar known
+    /// key.
     Within { key: String, line: usize, nearest: Option<String> },
 }
 
@@ -239,7 +241,8 @@ pub(super) struct Collected {
     pub(super) is_opened_as_in_kafka: bool,
 }
 
-/// Declares a group of settings, each as a field with description, type, default and allowed values.
+/// Declares a group of settings, each as a field with description, type, default and allowed
+/// values.
 macro_rules! settings {
     (
         $(#[$meta:meta])*

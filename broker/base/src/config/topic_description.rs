@@ -29,7 +29,8 @@ pub struct DescribedSetting {
     /// Its value in the format of Kafka's tools.
     pub value: String,
     pub source: SettingSource,
-    /// The values that apply if those before them are reset. The last one is the default, unless `value` is.
+    /// The values that apply if those before them are reset. The last one is the default, unless
+    /// `value` is.
     pub fallbacks: Vec<(SettingSource, String)>,
     pub kind: SettingType,
     /// The text that explains it.
@@ -60,16 +61,17 @@ impl TopicSources {
         config
     }
 
-    /// All settings with their effective values in normal form, and those without a default if the topic sets them. Ordered by
-    /// name.
+    /// All settings with their effective values in normal form, and those without a default if the
+    /// topic sets them. Ordered by name.
     pub fn describe(&self) -> Vec<DescribedSetting> {
         self.describe_with(|key| self.own.contains_key(key.name), &self.own.normalized())
     }
 
-    /// Like [`describe`](Self::describe), with all settings that Kafka 4 lists. The topic's own values are as they were
-    /// written, because tools compare them with their files.
+    /// Like [`describe`](Self::describe), with all settings that Kafka 4 lists. The topic's own
+    /// values are as they were written, because tools compare them with their files.
     ///
-    /// Leaves out the epochs of a mirror, which stay after its promotion. Tools would try to reset them, or to copy them to Kafka.
+    /// Leaves out the epochs of a mirror, which stay after its promotion. Tools would try to reset
+    /// them, or to copy them to Kafka.
     pub fn describe_for_kafka(&self) -> Vec<DescribedSetting> {
         let is_listed = |key: &ExtraKey| {
             let is_epoch = matches!(key.name, MIRROR_END_EPOCH | MIRROR_FIRST_EPOCH);

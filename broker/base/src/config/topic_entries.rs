@@ -19,11 +19,11 @@ const INTERNAL_SEGMENT_BYTES: u32 = 64 * 1024 * 1024;
 /// The longest value, in bytes: the most that every version of Kafka's protocol can return.
 const VALUE_BYTES_MAX: usize = 32_767;
 
-/// The explicitly set settings of a topic, or of the broker for all topics. Names are known and values within their
-/// ranges. Contains no defaults. A topic may also set what only Kafka has.
+/// The explicitly set settings of a topic, or of the broker for all topics. Names are known and
+/// values within their ranges. Contains no defaults. A topic may also set what only Kafka has.
 ///
-/// A topic's values are kept as they were written. Only numbers with units are converted, because Kafka's clients could not
-/// read them.
+/// A topic's values are kept as they were written. Only numbers with units are converted, because
+/// Kafka's clients could not read them.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct TopicOverrides {
     entries: BTreeMap<String, String>,
@@ -41,8 +41,8 @@ impl TopicOverrides {
         Self::new().with_changes(entries.into_iter().map(|(name, value)| (name, Some(value))))
     }
 
-    /// Wraps settings from the metadata log. Names and values that this release does not know are kept without effect,
-    /// so that a later release still finds them.
+    /// Wraps settings from the metadata log. Names and values that this release does not know are
+    /// kept without effect, so that a later release still finds them.
     pub const fn stored(entries: BTreeMap<String, String>) -> Self {
         Self { entries }
     }
@@ -62,9 +62,9 @@ impl TopicOverrides {
         Self { entries: self.entries.iter().map(normal).collect() }
     }
 
-    /// The part of the broker's defaults that applies to internal topics: the safety of records, and the size of segments
-    /// unless that is tiny. Other defaults could keep groups from storing their offsets, keep the log from being compacted, or
-    /// lose the decision of a transaction.
+    /// The part of the broker's defaults that applies to internal topics: the safety of records,
+    /// and the size of segments unless that is tiny. Other defaults could keep groups from storing
+    /// their offsets, keep the log from being compacted, or lose the decision of a transaction.
     #[must_use]
     pub fn for_internal_topics(&self) -> Self {
         let segment_bytes_min = TopicConfig::default().max_message_bytes;
@@ -78,13 +78,15 @@ impl TopicOverrides {
         entries
             .entry("segment.bytes".to_owned())
             .or_insert_with(|| INTERNAL_SEGMENT_BYTES.to_string());
-        // Each transactional id leaves records and a tombstone, which a new coordinator has to read.
+        // Each transactional id leaves records and a tombstone, which a new coordinator has to
+        // read.
         let short = ["max.compaction.lag.ms", "delete.retention.ms"];
         entries.extend(short.map(|name| (name.to_owned(), INTERNAL_OBSOLETE_MS.to_string())));
         Self { entries }
     }
 
-    /// Applies all `changes` or none, and returns the result. `None` removes a setting, so that its default applies.
+    /// Applies all `changes` or none, and returns the result. `None` removes a setting, so that its
+    /// default applies.
     pub fn with_changes<'a>(
         &self,
         changes: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
@@ -108,8 +110,8 @@ impl TopicOverrides {
         Ok(changed)
     }
 
-    /// Resolves a contradiction between `durability=replicated` and a limit in `flush.messages`: the one in `set` replaces
-    /// the other.
+    /// Resolves a contradiction between `durability=replicated` and a limit in `flush.messages`:
+    /// the one in `set` replaces the other.
     fn reconcile_flushing(&mut self, set: &BTreeSet<&str>) -> Result<(), TopicConfigError> {
         let text = |name: &str| self.entries.get(name).map(|value| value.trim());
         let messages = text(FLUSH_MESSAGES).and_then(|text| text.parse().ok());
@@ -129,8 +131,8 @@ impl TopicOverrides {
         Ok(())
     }
 
-    /// The list `name` after `edit` has changed it. A list that is not set here begins with its default; `broker` has
-    /// those of the broker.
+    /// The list `name` after `edit` has changed it. A list that is not set here begins with its
+    /// default; `broker` has those of the broker.
     pub fn edited_list(
         &self,
         name: &str,

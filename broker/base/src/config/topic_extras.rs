@@ -1,8 +1,8 @@
-//! The topic settings that can have no default for all topics: those that only Kafka 3 or 4 has, those of mirrors, and
-//! `schema.registry`.
+//! The topic settings that can have no default for all topics: those that only Kafka 3 or 4 has,
+//! those of mirrors, and `schema.registry`.
 //!
-//! Kafka's clients and tools may use its settings, as far as their promises are kept. Most have no effect.
-//! `topic_resolution.rs` applies the three that stand for settings of Thalweg.
+//! Kafka's clients and tools may use its settings, as far as their promises are kept. Most have no
+//! effect. `topic_resolution.rs` applies the three that stand for settings of Thalweg.
 
 use thalweg_protocol::mirror::{MIRROR_END_EPOCH, MIRROR_FIRST_EPOCH, MIRROR_SOURCE};
 
@@ -14,7 +14,8 @@ const FIRST_EPOCH_MAX: i32 = 2_000_000_000;
 /// The setting that gives `_schemas` to the built-in schema registry.
 pub const SCHEMA_REGISTRY: &str = "schema.registry";
 
-/// The settings of the registry's `_schemas` that neither a default for topics nor the source of a mirror may weaken.
+/// The settings of the registry's `_schemas` that neither a default for topics nor the source of a
+/// mirror may weaken.
 pub const REGISTRY_TOPIC_SETTINGS: [(&str, &str); 5] = [
     ("cleanup.policy", "compact"),
     ("durability", "synced"),
@@ -48,7 +49,8 @@ enum Values {
 pub(super) struct ExtraKey {
     pub(super) name: &'static str,
     values: Values,
-    /// `None` if Kafka 4 does not list the setting. It is then described only for topics that set it.
+    /// `None` if Kafka 4 does not list the setting. It is then described only for topics that set
+    /// it.
     pub(super) default: Option<&'static str>,
     pub(super) doc: &'static str,
 }

@@ -21,7 +21,8 @@ pub enum MirrorState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MirrorSettings {
     pub state: MirrorState,
-    /// Lower leader epochs are those of the source. `None` for a topic that has no source's records.
+    /// Lower leader epochs are those of the source. `None` for a topic that has no source's
+    /// records.
     pub first_epoch: Option<LeaderEpoch>,
 }
 

@@ -10,8 +10,8 @@ use super::topic_mirror::{MirrorSettings, MirrorState};
 use super::topic_values::Durability;
 
 impl TopicConfig {
-    /// The effective settings of a topic: its own, or the broker's, or the defaults. Never fails, so that topics of
-    /// other releases can always be opened.
+    /// The effective settings of a topic: its own, or the broker's, or the defaults. Never fails,
+    /// so that topics of other releases can always be opened.
     pub fn resolve(broker: &TopicOverrides, own: &BTreeMap<String, String>) -> Self {
         let mut config = Self::default();
         config.apply(broker);
@@ -31,7 +31,8 @@ impl TopicConfig {
         self.mirror.state == MirrorState::Mirror
     }
 
-    /// Applies `entries`, including those of Kafka's settings that stand for others. The topic's own entries come last.
+    /// Applies `entries`, including those of Kafka's settings that stand for others. The topic's
+    /// own entries come last.
     pub(super) fn apply(&mut self, entries: &BTreeMap<String, String>) {
         self.overlay(entries);
         self.mirror = MirrorSettings::of(entries);
@@ -56,7 +57,8 @@ impl TopicConfig {
         }
     }
 
-    /// Checks that the settings are compatible with each other. Called before a topic is created or changed.
+    /// Checks that the settings are compatible with each other. Called before a topic is created or
+    /// changed.
     pub fn check(&self) -> Result<(), TopicConfigError> {
         let (min, max) = (self.min_compaction_lag_ms, self.max_compaction_lag_ms);
         if min > max {

@@ -1,4 +1,5 @@
-//! The topics that a broker creates at its start, in the notation of the variable `KAFKA_CREATE_TOPICS`.
+//! The topics that a broker creates at its start, in the notation of the variable
+//! `KAFKA_CREATE_TOPICS`.
 
 use std::fmt;
 
@@ -45,7 +46,8 @@ impl fmt::Display for WantedTopic {
     }
 }
 
-/// Accepts all usual values of `KAFKA_CREATE_TOPICS_SEPARATOR` at once, because no topic contains them.
+/// Accepts all usual values of `KAFKA_CREATE_TOPICS_SEPARATOR` at once, because no topic contains
+/// them.
 impl Value for Vec<WantedTopic> {
     fn read(raw: &Raw) -> Option<Self> {
         let is_separator = |char: char| char.is_whitespace() || ",;|".contains(char);

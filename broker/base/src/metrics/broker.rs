@@ -140,8 +140,8 @@ impl Metrics {
         Arc::new(RequestMetrics::new(&self.registry, door, request))
     }
 
-    /// All callers share a topic's series, which end when the last one drops them. Topics beyond `topic_series_max` share
-    /// the series `(other)`.
+    /// All callers share a topic's series, which end when the last one drops them. Topics beyond
+    /// `topic_series_max` share the series `(other)`.
     pub fn topic(&self, name: &TopicName) -> TopicSeries {
         self.topics.get(name)
     }

@@ -1,4 +1,5 @@
-//! Metrics of the connections and requests of clients, by protocol and by the name of their software.
+//! Metrics of the connections and requests of clients, by protocol and by the name of their
+//! software.
 //!
 //! Clients choose that name, so only the first ones have series of their own.
 
@@ -12,10 +13,12 @@ use thalweg_foundation::MutexExt;
 use super::names;
 use super::registry::Registry;
 
-/// Names of software with series of their own. A client that sends every request in every version causes 150 series.
+/// Names of software with series of their own. A client that sends every request in every version
+/// causes 150 series.
 const NAMES_MAX: usize = 16;
 
-/// The maximum length of a name with series of its own. The known clients have at most 20 characters.
+/// The maximum length of a name with series of its own. The known clients have at most 20
+/// characters.
 const NAME_BYTES_MAX: usize = 64;
 
 /// Stands for the names beyond these limits. No client can have this name.

@@ -1,7 +1,8 @@
 //! Metrics of single groups, and of the partitions that they read; both have a maximum number.
 //!
-//! A series ends when its group or partition is missing in an update, which frees its place. Its counters start at 0 if it
-//! appears again. Unknown values have no series, since 0 would look like no lag.
+//! A series ends when its group or partition is missing in an update, which frees its place. Its
+//! counters start at 0 if it appears again. Unknown values have no series, since 0 would look like
+//! no lag.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard};
@@ -29,8 +30,8 @@ const OF_GROUP: [&Metric; 8] = [
     names::GROUP_HELD,
 ];
 
-/// Incomplete updates for which the series of missing groups are kept. While a shard reloads, graphs then have no gap; if it
-/// cannot be loaded, its outdated series still end.
+/// Incomplete updates for which the series of missing groups are kept. While a shard reloads,
+/// graphs then have no gap; if it cannot be loaded, its outdated series still end.
 const INCOMPLETE_UPDATES_MAX: u64 = 12;
 
 #[derive(Debug)]
@@ -127,7 +128,8 @@ impl GroupMetrics {
     }
 }
 
-/// A lower number than before was counted from 0, because the coordinator has loaded the group again.
+/// A lower number than before was counted from 0, because the coordinator has loaded the group
+/// again.
 const fn increase(before: u64, now: u64) -> u64 {
     if now >= before { now - before } else { now }
 }
@@ -264,8 +266,9 @@ impl GroupUpdate<'_> {
         }
     }
 
-    /// Ends the series of groups and partitions that are missing in this update. If it is not `complete`, because some shards
-    /// did not respond, their series are kept for up to `INCOMPLETE_UPDATES_MAX` updates.
+    /// Ends the series of groups and partitions that are missing in this update. If it is not
+    /// `complete`, because some shards did not respond, their series are kept for up to
+    /// `INCOMPLETE_UPDATES_MAX` updates.
     pub fn end(mut self, complete: bool) {
         let registry = &self.series.registry;
         let Current { groups, partitions, updates } = &mut *self.current;

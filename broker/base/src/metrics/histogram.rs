@@ -1,4 +1,5 @@
-//! A histogram of atomic counters: recording a sample takes two additions, and neither a lock nor memory.
+//! A histogram of atomic counters: recording a sample takes two additions, and neither a lock nor
+//! memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

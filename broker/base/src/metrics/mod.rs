@@ -1,11 +1,12 @@
 //! All metrics of a broker, and their text for Prometheus.
 //!
-//! Owns the name, unit, help and labels of each metric, declared once in `names`. Each broker has its own [`Metrics`], even
-//! if several run in one process. Handles are created together with the counted object, so that counting needs no lookup,
-//! lock or allocation. Requests and batches are counted, never single records.
+//! Owns the name, unit, help and labels of each metric, declared once in `names`. Each broker has
+//! its own [`Metrics`], even if several run in one process. Handles are created together with the
+//! counted object, so that counting needs no lookup, lock or allocation. Requests and batches are
+//! counted, never single records.
 //!
-//! Invariants: settings bound the number of series. The series of a topic, partition or group end with it. Rendering takes no
-//! lock that a request waits for.
+//! Invariants: settings bound the number of series. The series of a topic, partition or group end
+//! with it. Rendering takes no lock that a request waits for.
 
 mod balance;
 mod broker;

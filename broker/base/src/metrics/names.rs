@@ -1,6 +1,7 @@
 //! The declarations of all metrics.
 //!
-//! Names follow the conventions of Prometheus: snake case, ending in the unit, and counters in `_total`.
+//! Names follow the conventions of Prometheus: snake case, ending in the unit, and counters in
+//! `_total`.
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Kind {

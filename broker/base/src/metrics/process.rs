@@ -1,4 +1,5 @@
-//! Figures of the process, read before each rendering. Memory, threads and open files are zero on systems without `/proc`.
+//! Figures of the process, read before each rendering. Memory, threads and open files are zero on
+//! systems without `/proc`.
 
 use std::fs;
 

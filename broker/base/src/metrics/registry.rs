@@ -1,7 +1,8 @@
 //! The series of one broker, for the metrics in [`names`].
 //!
-//! Callers that create series for topics, partitions or groups have to bound their number; see [`super::topics`]. Adding or
-//! removing a series and rendering take the metric's lock; counting takes none.
+//! Callers that create series for topics, partitions or groups have to bound their number; see
+//! [`super::topics`]. Adding or removing a series and rendering take the metric's lock; counting
+//! takes none.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -75,7 +76,8 @@ impl Registry {
         text
     }
 
-    /// The series with these label values, in the order of `metric.labels`. Created at 0 if it does not exist.
+    /// The series with these label values, in the order of `metric.labels`. Created at 0 if it does
+    /// not exist.
     pub(super) fn counter(&self, metric: &'static Metric, values: &[&str]) -> Counter {
         assert_eq!(metric.kind, Kind::Counter, "{}", metric.name);
         match self.number(metric, values, || Number::Whole(Arc::default())) {

@@ -21,13 +21,13 @@ pub struct RequestMetrics {
     waiting: Gauge,
     seconds: Histogram,
     phases: [Histogram; Phase::ALL.len()],
-    /// In the order of [`ErrorCode::ALL`], then one for unknown codes. Most are created with their first error: two thousand
-    /// zeros would make up most of the text.
+    /// In the order of [`ErrorCode::ALL`], then one for unknown codes. Most are created with their
+    /// first error: two thousand zeros would make up most of the text.
     errors: Vec<OnceLock<Counter>>,
 }
 
-/// Codes that alerts watch. Their series exist from the start, because `rate` misses the first error if that creates the
-/// series.
+/// Codes that alerts watch. Their series exist from the start, because `rate` misses the first
+/// error if that creates the series.
 const WATCHED_CODES: [ErrorCode; 9] = [
     ErrorCode::Internal,
     ErrorCode::TimedOut,

@@ -1,4 +1,5 @@
-//! Metrics of TLS, logins, rights, quotas and the audit log. No label has a user's name or a client id.
+//! Metrics of TLS, logins, rights, quotas and the audit log. No label has a user's name or a client
+//! id.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

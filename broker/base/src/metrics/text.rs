@@ -76,8 +76,9 @@ fn in_unit(unit: Unit, sample: u64) -> String {
 pub(super) fn labels(metric: &Metric, values: &[&str]) -> Labels {
     assert_eq!(metric.labels.len(), values.len(), "{} has other labels", metric.name);
     let label = |(name, value): (&&str, &&str)| {
-        // `sanitize_label_value` mistakes two backslashes for a single escaped one. Without this, two directories or groups
-        // could get the same series, and Prometheus would reject the whole response.
+        // `sanitize_label_value` mistakes two backslashes for a single escaped one. Without this,
+        // two directories or groups could get the same series, and Prometheus would reject the
+        // whole response.
         let value = sanitize_label_value(&value.replace('\\', r"\\"));
         format!("{name}=\"{value}\"")
     };

@@ -1,6 +1,7 @@
 //! Metrics of topics and partitions; both have a maximum number.
 //!
-//! Series end with the last local replica of the topic or partition, and start at 0 if it is created again.
+//! Series end with the last local replica of the topic or partition, and start at 0 if it is
+//! created again.
 
 use std::collections::HashMap;
 use std::ops::Deref;
@@ -154,7 +155,8 @@ impl Topics {
         *replicas -= 1;
         if *replicas == 0 {
             current.topics.remove(name);
-            // Before the lock is released, so that these are not the new series of a topic that is created again.
+            // Before the lock is released, so that these are not the new series of a topic that is
+            // created again.
             for metric in OF_TOPIC {
                 self.registry.remove(metric, &[name.as_str()]);
             }
@@ -167,8 +169,8 @@ impl Topics {
 pub(super) struct Partitions {
     registry: Registry,
     series_max: usize,
-    /// At most `series_max`, each with its number of [`PartitionMetrics`]: a deleted partition may still be read when one
-    /// with the same name is created.
+    /// At most `series_max`, each with its number of [`PartitionMetrics`]: a deleted partition may
+    /// still be read when one with the same name is created.
     current: Arc<Mutex<HashMap<(TopicName, PartitionIndex), usize>>>,
     without_series: Gauge,
 }

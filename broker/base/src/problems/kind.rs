@@ -9,8 +9,9 @@ enum Severity {
     Warning,
 }
 
-/// Declares the kinds: meaning, name, code, severity, the alerts that show the same, and the remedy. `BROKER` in a remedy stands for
-/// the number of the broker. A released code keeps its severity.
+/// Declares the kinds: meaning, name, code, severity, the alerts that show the same, and the
+/// remedy. `BROKER` in a remedy stands for the number of the broker. A released code keeps its
+/// severity.
 macro_rules! kinds {
     ($(
         $(#[doc = $meaning:literal])+

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-/// The same address for all addresses of a host. A host may have a whole /64 of IPv6, and an IPv6 listener shows a caller
-/// with IPv4 at a mapped address.
+/// The same address for all addresses of a host. A host may have a whole /64 of IPv6, and an IPv6
+/// listener shows a caller with IPv4 at a mapped address.
 pub fn host_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),

@@ -12,15 +12,16 @@ const BYTES_MIN: usize = 8 * 1024;
 /// The most bytes that gather in the kernel before the reader wakes up.
 const BYTES_MAX: usize = 96 * 1024;
 
-/// The number of bytes from which a socket counts as readable (`SO_RCVLOWAT`). A closed socket is always readable.
+/// The number of bytes from which a socket counts as readable (`SO_RCVLOWAT`). A closed socket is
+/// always readable.
 #[derive(Debug, Default)]
 pub struct LowWatermark {
     is_raised: bool,
 }
 
 impl LowWatermark {
-    /// Makes the socket readable only after many of the `awaited_bytes` have arrived. The peer must send that many bytes
-    /// without waiting for a response.
+    /// Makes the socket readable only after many of the `awaited_bytes` have arrived. The peer must
+    /// send that many bytes without waiting for a response.
     pub fn raise(&mut self, socket: &TcpStream, awaited_bytes: usize) {
         if !self.is_raised && awaited_bytes >= BYTES_MIN && has_receive_low_watermark() {
             // If a sandbox refuses the option, the reader only wakes up more often.
@@ -29,8 +30,8 @@ impl LowWatermark {
         }
     }
 
-    /// Makes the socket readable from the first byte again. Call this before each read: afterwards, fewer bytes may remain
-    /// than the watermark requires.
+    /// Makes the socket readable from the first byte again. Call this before each read: afterwards,
+    /// fewer bytes may remain than the watermark requires.
     pub fn lower(&mut self, socket: &TcpStream) -> io::Result<()> {
         if std::mem::take(&mut self.is_raised) {
             set_receive_low_watermark(socket, 1)?;

@@ -12,17 +12,19 @@ use crate::system::{limit_unacknowledged, limit_unsent};
 /// Connections that may wait to be accepted. Beyond that the kernel makes clients retry.
 const BACKLOG: i32 = 1024;
 
-/// The range of unsent bytes that the kernel buffers for one connection, not counting bytes in flight. Without a limit, it
-/// buffers up to 4 MiB for each client that does not read. A thousand such clients use up the memory that the machine has for
-/// all its sockets, and packets of other connections are dropped. Bytes in flight are not limited, so connections with a high
-/// latency are still used fully. With more than the minimum, a large response needs fewer writes, which saves a quarter of
-/// the broker's CPU time.
+/// The range of unsent bytes that the kernel buffers for one connection, not counting bytes in
+/// flight. Without a limit, it buffers up to 4 MiB for each client that does not read. A thousand
+/// such clients use up the memory that the machine has for all its sockets, and packets of other
+/// connections are dropped. Bytes in flight are not limited, so connections with a high latency are
+/// still used fully. With more than the minimum, a large response needs fewer writes, which saves a
+/// quarter of the broker's CPU time.
 const UNSENT_BYTES: std::ops::RangeInclusive<usize> = 256 * 1024..=1024 * 1024;
 
 /// Unsent bytes that all connections share beyond the minimum.
 const UNSENT_BYTES_SHARED: usize = 64 * 1024 * 1024;
 
-/// Idle time before the first keepalive probe. A peer whose machine has died never closes its connection.
+/// Idle time before the first keepalive probe. A peer whose machine has died never closes its
+/// connection.
 const IDLE: Duration = Duration::from_mins(1);
 
 /// The time between two probes.
@@ -48,9 +50,9 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     TcpListener::from_std(socket.into())
 }
 
-/// Sets the options of an accepted socket. Nagle's algorithm is off, because responses are written whole: there is nothing
-/// to gather by waiting. Unread responses should wait in the log and not in the kernel, so each connection may buffer the
-/// less, the more `connections` there are.
+/// Sets the options of an accepted socket. Nagle's algorithm is off, because responses are written
+/// whole: there is nothing to gather by waiting. Unread responses should wait in the log and not in
+/// the kernel, so each connection may buffer the less, the more `connections` there are.
 pub fn prepare(stream: &TcpStream, connections: usize) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
@@ -80,7 +82,8 @@ fn unsent_bytes_max(connections: usize) -> usize {
 mod tests {
     use super::*;
 
-    /// A thousand clients that never read had 2.3 GB in the kernel: all that the machine had for its sockets.
+    /// A thousand clients that never read had 2.3 GB in the kernel: all that the machine had for
+    /// its sockets.
     #[tokio::test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
     async fn kernel_buffers_little_for_client_that_does_not_read() {

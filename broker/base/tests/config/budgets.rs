@@ -8,7 +8,8 @@ fn load(limit_mib: u64, settings: &[&str]) -> BrokerConfig {
     BrokerConfig::load(&settings.iter().copied().fold(sources, Sources::set)).unwrap()
 }
 
-/// `expected_mib`: memory for requests, largest request, memory for answers, largest answer, memory for compaction.
+/// `expected_mib`: memory for requests, largest request, memory for answers, largest answer, memory
+/// for compaction.
 #[track_caller]
 fn check(limit_mib: u64, settings: &[&str], expected_mib: [u64; 5]) {
     let BrokerConfig { limits, storage, memory_limit, .. } = load(limit_mib, settings);

@@ -1,7 +1,8 @@
 //! A broker accepts exactly the valid settings, and explains why it refuses others.
 //!
-//! Configuration files are real, in a temporary folder; environment and options are passed like in the binary. The
-//! sample file in `config/` is compared with the tables of settings, and then loaded with every line uncommented.
+//! Configuration files are real, in a temporary folder; environment and options are passed like in
+//! the binary. The sample file in `config/` is compared with the tables of settings, and then
+//! loaded with every line uncommented.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 
 mod bad_input;

@@ -1,8 +1,8 @@
 //! The ACLs of a cluster, and whether they allow an operation.
 //!
-//! The rules are Kafka's: an ACL that denies wins, and without an ACL that allows, the operation is denied. Allowing
-//! an operation allows those that it implies; denying an operation denies no other. Super users and modes of access
-//! are the caller's concern.
+//! The rules are Kafka's: an ACL that denies wins, and without an ACL that allows, the operation is
+//! denied. Allowing an operation allows those that it implies; denying an operation denies no
+//! other. Super users and modes of access are the caller's concern.
 
 #[cfg(test)]
 mod tests;
@@ -26,8 +26,8 @@ type HostKey = Option<IpAddr>;
 /// The ACLs of one user, by their pattern.
 type ByPattern = SharedMap<PatternKey, ByHost>;
 
-/// The ACLs of one user and pattern, by their host. Each list is sorted and short: its ACLs differ in operation and
-/// permission.
+/// The ACLs of one user and pattern, by their host. Each list is sorted and short: its ACLs differ
+/// in operation and permission.
 type ByHost = SharedMap<HostKey, Vec<Acl>>;
 
 /// A set of ACLs, indexed for decisions. A clone takes constant time.
@@ -62,10 +62,11 @@ impl<'a> Decision<'a> {
 }
 
 impl Acls {
-    /// Decides whether `user` may perform an operation on a resource. Without an address, only the ACLs for every host
-    /// apply. For the cluster, `name` is ignored.
+    /// Decides whether `user` may perform an operation on a resource. Without an address, only the
+    /// ACLs for every host apply. For the cluster, `name` is ignored.
     ///
-    /// If several ACLs could decide, the user's own come first, then those of its groups, and of those the most specific pattern.
+    /// If several ACLs could decide, the user's own come first, then those of its groups, and of
+    /// those the most specific pattern.
     pub fn decide<'s>(
         &self,
         user: impl Into<Subject<'s>>,
@@ -94,7 +95,8 @@ impl Acls {
         decision
     }
 
-    /// An ACL by which `user` may perform an operation on at least one resource of a kind, which need not exist.
+    /// An ACL by which `user` may perform an operation on at least one resource of a kind, which
+    /// need not exist.
     pub fn allowing_any<'s>(
         &self,
         user: impl Into<Subject<'s>>,
@@ -125,13 +127,15 @@ impl Acls {
             })
     }
 
-    /// The ACLs that the filter matches. Visits only those of the user, pattern and host that the filter names.
+    /// The ACLs that the filter matches. Visits only those of the user, pattern and host that the
+    /// filter names.
     pub fn matching<'a>(&'a self, filter: &'a AclFilter) -> impl Iterator<Item = &'a Acl> {
         let (pattern, host) = index_keys(filter);
         self.select(filter.user.as_ref(), pattern, host).flatten().filter(|acl| filter.matches(acl))
     }
 
-    /// An upper bound for the number of entries that [`matching`](Self::matching) visits. Takes at most as long as that search.
+    /// An upper bound for the number of entries that [`matching`](Self::matching) visits. Takes at
+    /// most as long as that search.
     pub(crate) fn search_cost(&self, filter: &AclFilter) -> usize {
         if filter.user.is_none() {
             return self.count;
@@ -254,14 +258,16 @@ fn literal<'a>(patterns: &'a ByPattern, kind: ResourceKind, name: &str) -> Optio
     patterns.find(|(resource, pattern, name)| (*resource, *pattern, name.as_str()).cmp(&wanted))
 }
 
-/// The patterns that match every name that starts with `name`: its prefixes, the longest first, and then `*`.
+/// The patterns that match every name that starts with `name`: its prefixes, the longest first, and
+/// then `*`.
 fn wider<'a>(
     patterns: &'a ByPattern,
     kind: ResourceKind,
     name: &str,
 ) -> impl Iterator<Item = &'a ByHost> {
-    // Every prefix of `rest` sorts at or before `rest`, and before a longer prefix. The last pattern up to `rest` is
-    // therefore either its longest prefix, or shows how many of its bytes a prefix can have at most.
+    // Every prefix of `rest` sorts at or before `rest`, and before a longer prefix. The last
+    // pattern up to `rest` is therefore either its longest prefix, or shows how many of its bytes a
+    // prefix can have at most.
     let mut unvisited = Some(name.as_bytes());
     let prefixes = iter::from_fn(move || {
         loop {

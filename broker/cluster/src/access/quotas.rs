@@ -47,8 +47,8 @@ impl<'a> Part<'a> {
 }
 
 impl Quotas {
-    /// The most specific quota for a client. As in Kafka, the user counts before the client id, a name before the
-    /// default, and the default before an entity without that part.
+    /// The most specific quota for a client. As in Kafka, the user counts before the client id, a
+    /// name before the default, and the default before an entity without that part.
     pub fn find(&self, key: QuotaKey, user: &str, client_id: &str) -> Option<QuotaInForce> {
         let find = |user, client| {
             let value = *self.values.find(|(entity, stored)| {

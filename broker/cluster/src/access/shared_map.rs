@@ -1,6 +1,7 @@
 //! An ordered map whose clones share their entries.
 //!
-//! An AVL tree of counted nodes. A change copies only those nodes on the path to its key that another clone uses.
+//! An AVL tree of counted nodes. A change copies only those nodes on the path to its key that
+//! another clone uses.
 //! Invariant: the heights of a node's two subtrees differ by at most 1.
 
 mod differences;
@@ -59,7 +60,8 @@ impl<K, V> SharedMap<K, V> {
         self.find(|key| key.borrow().cmp(wanted))
     }
 
-    /// Like [`get`](Self::get), for a key that exists only in borrowed parts. `compare` compares a stored key with it.
+    /// Like [`get`](Self::get), for a key that exists only in borrowed parts. `compare` compares a
+    /// stored key with it.
     pub(crate) fn find(&self, compare: impl Fn(&K) -> Ordering) -> Option<&V> {
         let mut node = self.0.as_deref()?;
         loop {
@@ -132,9 +134,11 @@ impl<K, V> SharedMap<K, V> {
 }
 
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
-    /// Replaces the value of `key` with the result of `change`. `None` means that the map has no such entry.
+    /// Replaces the value of `key` with the result of `change`. `None` means that the map has no
+    /// such entry.
     pub(crate) fn update(&mut self, key: K, change: impl FnOnce(Option<V>) -> Option<V>) {
-        // The value leaves the map, so that a nested map is not shared with the entry that it replaces.
+        // The value leaves the map, so that a nested map is not shared with the entry that it
+        // replaces.
         if let Some(value) = change(self.remove(&key)) {
             self.insert_new(key, value);
         }

@@ -59,8 +59,8 @@ impl Access {
         self.user_count
     }
 
-    /// The key from which all brokers derive the same salt for an unknown user, so that a login does not reveal who
-    /// exists. It is chosen with the first user, and never changes.
+    /// The key from which all brokers derive the same salt for an unknown user, so that a login
+    /// does not reveal who exists. It is chosen with the first user, and never changes.
     pub fn salt_key(&self) -> Option<&[u8]> {
         self.salt_key.as_ref().map(Secret::expose)
     }

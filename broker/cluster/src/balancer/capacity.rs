@@ -1,4 +1,5 @@
-//! The space and the bandwidth that each broker has left for moves, counting the moves under way as complete.
+//! The space and the bandwidth that each broker has left for moves, counting the moves under way as
+//! complete.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,8 +11,8 @@ use crate::metadata::image::{Image, Replica};
 use crate::metadata::moves::MoveReason;
 use crate::usage::DiskUsage;
 
-/// The slots for copies into a broker, and again for copies out of it: enough for two large copies or 32 small ones, which
-/// spend most of their time waiting for changes of the metadata.
+/// The slots for copies into a broker, and again for copies out of it: enough for two large copies
+/// or 32 small ones, which spend most of their time waiting for changes of the metadata.
 const SLOTS: u64 = 32;
 
 /// The slots that a large copy takes.
@@ -34,7 +35,8 @@ struct Disk {
     leaving_bytes: u64,
 }
 
-/// The taken slots. A repair counts only other repairs, so it never waits for a move that is less urgent.
+/// The taken slots. A repair counts only other repairs, so it never waits for a move that is less
+/// urgent.
 #[derive(Clone, Copy, Debug, Default)]
 struct Slots {
     all: u64,
@@ -66,7 +68,8 @@ impl Capacity {
         Self { disks, incoming: BTreeMap::new(), outgoing: BTreeMap::new() }
     }
 
-    /// Whether the disk that would get a new replica of this size stays within the limit for this reason.
+    /// Whether the disk that would get a new replica of this size stays within the limit for this
+    /// reason.
     pub(super) fn has_room(&self, broker: BrokerId, bytes: u64, reason: MoveReason) -> bool {
         let percent =
             if is_repair(reason) { DiskUsage::FULL_PERCENT } else { DiskUsage::FILLED_PERCENT };

@@ -1,7 +1,8 @@
 //! Rule 8: gives partitions back to their preferred leaders.
 //!
-//! A partition may have another leader on purpose, for example while its preferred replica is being repaired. So the rule looks
-//! at once only after the state of a broker has changed, and otherwise at long intervals.
+//! A partition may have another leader on purpose, for example while its preferred replica is being
+//! repaired. So the rule looks at once only after the state of a broker has changed, and otherwise
+//! at long intervals.
 
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ use crate::controller::is_healthy;
 use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::image::{Image, Partition};
 
-/// The number of elections in a second. Each makes the clients of its partition look for the leader.
+/// The number of elections in a second. Each makes the clients of its partition look for the
+/// leader.
 pub(super) const ELECTIONS_MAX: usize = 100;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -82,7 +84,8 @@ impl Elections {
     }
 }
 
-/// The broker that leads once the partition has moved and is in sync. A controller that no broker can replace leads last.
+/// The broker that leads once the partition has moved and is in sync. A controller that no broker
+/// can replace leads last.
 pub(super) fn preferred_leader(partition: &Partition, sole_controller: BrokerId) -> BrokerId {
     partition.target().find(|broker| *broker != sole_controller).unwrap_or(sole_controller)
 }

@@ -1,4 +1,5 @@
-//! The placement that results once all moves have ended, and the choice of a target for one more move.
+//! The placement that results once all moves have ended, and the choice of a target for one more
+//! move.
 
 use std::collections::BTreeSet;
 
@@ -177,13 +178,15 @@ impl<'a> Layout<'a> {
             && !self.is_touched(entry)
     }
 
-    /// Whether the partition is in as many racks as before if its replica moves from `source` to `target`.
+    /// Whether the partition is in as many racks as before if its replica moves from `source` to
+    /// `target`.
     pub(super) fn keeps_racks(&self, entry: Entry<'_>, source: BrokerId, target: BrokerId) -> bool {
         let shares = |broker| self.roster.shares_rack(broker, entry.staying(Some(source)));
         !shares(target) || shares(source)
     }
 
-    /// Moves the replica on `source` to the best broker that `is_better` accepts. Without a source, adds a replica.
+    /// Moves the replica on `source` to the best broker that `is_better` accepts. Without a source,
+    /// adds a replica.
     pub(super) fn start_move(
         &mut self,
         entry: Entry<'_>,
@@ -230,8 +233,8 @@ impl<'a> Layout<'a> {
         size.ok_or(Setback::Blocked(Hindrance::NoSize))
     }
 
-    /// Prefers an unused rack, then the fewest replicas. A move waits for that broker, because a second move would have to
-    /// correct another choice; only healing is too urgent for that.
+    /// Prefers an unused rack, then the fewest replicas. A move waits for that broker, because a
+    /// second move would have to correct another choice; only healing is too urgent for that.
     fn best_target(
         &self,
         entry: Entry<'_>,

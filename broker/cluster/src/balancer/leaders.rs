@@ -1,13 +1,16 @@
-//! Rule 7: evens out the preferred leaders, first of each topic and then in total, by reordering replicas. No data moves.
+//! Rule 7: evens out the preferred leaders, first of each topic and then in total, by reordering
+//! replicas. No data moves.
 //!
-//! The broker that leads the most partitions may share none with the broker that leads the fewest. Leaderships are therefore
-//! passed along a *chain*, in which each broker in between gains one and loses one:
+//! The broker that leads the most partitions may share none with the broker that leads the fewest.
+//! Leaderships are therefore passed along a *chain*, in which each broker in between gains one and
+//! loses one:
 //!
 //! ```text
 //!     broker 1 (5 leaders) -- partition a --> broker 2 (4 leaders) -- partition b --> broker 3 (3 leaders)
 //! ```
 //!
-//! These are the augmenting paths of a flow problem, so the rule stops only at the most even result that the replicas allow.
+//! These are the augmenting paths of a flow problem, so the rule stops only at the most even result
+//! that the replicas allow.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -129,7 +132,8 @@ impl<'l, 'a> Leaders<'l, 'a> {
 
     /// A chain that makes the sums more even, and no topic less even.
     fn chain_across_topics(&mut self) -> Option<Chain<'a>> {
-        // A broker that a failed search has reached has no more leaders than its source, and reaches no further brokers.
+        // A broker that a failed search has reached has no more leaders than its source, and
+        // reaches no further brokers.
         let mut hopeless = BTreeSet::new();
         for source in self.sources(&self.total) {
             if hopeless.contains(&source) {
@@ -145,8 +149,9 @@ impl<'l, 'a> Leaders<'l, 'a> {
         None
     }
 
-    /// The brokers to which `source` can pass a leadership without making a topic less even, each with its chain. Stops at the
-    /// first broker that should take the leadership and has less than its share.
+    /// The brokers to which `source` can pass a leadership without making a topic less even, each
+    /// with its chain. Stops at the first broker that should take the leadership and has less than
+    /// its share.
     fn search_across_topics(&mut self, source: BrokerId) -> BTreeMap<BrokerId, Chain<'a>> {
         let share = self.total.share(&self.brokers);
         let mut reached = BTreeMap::from([(source, Chain::new())]);
@@ -179,7 +184,8 @@ impl<'l, 'a> Leaders<'l, 'a> {
         reached
     }
 
-    /// The brokers to which `source` can pass a leadership within a topic, each with its shortest chain.
+    /// The brokers to which `source` can pass a leadership within a topic, each with its shortest
+    /// chain.
     fn chains_from(&mut self, position: usize, source: BrokerId) -> Vec<(BrokerId, Chain<'a>)> {
         self.searches += 1;
         let (layout, brokers) = (&*self.layout, &self.brokers);
@@ -203,7 +209,8 @@ impl<'l, 'a> Leaders<'l, 'a> {
         reached.split_off(1)
     }
 
-    /// The brokers that lead at least two partitions more than some other broker, the fullest first.
+    /// The brokers that lead at least two partitions more than some other broker, the fullest
+    /// first.
     fn sources(&self, tally: &Tally) -> Vec<BrokerId> {
         let brokers = self.brokers.iter().copied();
         let Some(emptiest) = brokers.clone().min_by_key(|it| tally.of(*it)) else {

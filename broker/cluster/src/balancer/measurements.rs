@@ -51,7 +51,8 @@ impl Measurements {
         self.brokers.get(&broker)
     }
 
-    /// The bytes that a new replica has to copy, at most. `None` without a leader that has reported.
+    /// The bytes that a new replica has to copy, at most. `None` without a leader that has
+    /// reported.
     pub(super) fn size(&self, at: TopicPartition, partition: &Partition) -> Option<u64> {
         let leader = self.of(partition.leader)?;
         let bytes = leader.replicas.get(&at).copied().unwrap_or(leader.other_replica_bytes_max);
@@ -78,13 +79,15 @@ impl Measurements {
         self.brokers.iter().map(|(broker, report)| (*broker, sum(report))).collect()
     }
 
-    /// Whether the broker's report is at least `settle` later than its last loss of a replica, whose files take time to delete.
+    /// Whether the broker's report is at least `settle` later than its last loss of a replica,
+    /// whose files take time to delete.
     pub(super) fn shows_relief(&self, broker: BrokerId, settle: Duration) -> bool {
         let times = self.of(broker).zip(self.relieved_at.get(&broker));
         times.is_none_or(|(report, relieved_at)| report.received_at >= relieved_at.plus(settle))
     }
 
-    /// Accounts for a move that is about to end, because the next image no longer shows it and the reports do not show it yet.
+    /// Accounts for a move that is about to end, because the next image no longer shows it and the
+    /// reports do not show it yet.
     pub(super) fn anticipate_end(&mut self, at: TopicPartition, entry: &Partition, now: Monotonic) {
         self.relieved_at.extend(entry.leaving().map(|broker| (broker, now)));
         for replica in entry.adding().filter_map(|broker| entry.replica(broker)) {

@@ -1,7 +1,8 @@
 //! The balancer: decides which replicas move, and which replicas lead.
 //!
-//! Pure: the inputs are images, usage reports and the time, the outputs are requests to the controller. It keeps no plan, only
-//! timers, so a new controller just continues. `membership/balancing.rs` is its driver.
+//! Pure: the inputs are images, usage reports and the time, the outputs are requests to the
+//! controller. It keeps no plan, only timers, so a new controller just continues.
+//! `membership/balancing.rs` is its driver.
 //!
 //! | rule | when | action | file | with `balance` |
 //! |---|---|---|---|---|
@@ -16,11 +17,12 @@
 //! | 7 | the same for preferred leaders | reorder | `leaders` | `on` |
 //! | 8 | the preferred leader is fit, but does not lead | elect it | `elections` | `on`, `heal` |
 //!
-//! Never decides whether a move is safe: the controller checks each request against its current image, so a request may be
-//! lost, late or repeated.
+//! Never decides whether a move is safe: the controller checks each request against its current
+//! image, so a request may be lost, late or repeated.
 //!
-//! Invariants: a move of rules 4 to 7 improves the measure of its rule and worsens that of no earlier rule, so these moves
-//! end; they never touch a pinned partition; equal inputs give equal requests.
+//! Invariants: a move of rules 4 to 7 improves the measure of its rule and worsens that of no
+//! earlier rule, so these moves end; they never touch a pinned partition; equal inputs give equal
+//! requests.
 //!
 //! Evening out pauses while a broker is down, stopping or sick; relieving a disk does not. Healing
 //! pauses in an outage, in which copies would only add load. A replica is rebuilt in place only

@@ -28,7 +28,8 @@ pub(super) enum Hindrance {
     LeaderSkew(usize),
 }
 
-/// The hindrances of one round, each with the number of partitions that it affects and the first of them.
+/// The hindrances of one round, each with the number of partitions that it affects and the first of
+/// them.
 #[derive(Debug, Default)]
 pub(super) struct Obstacles(BTreeMap<(MoveReason, Hindrance), (usize, Option<TopicPartition>)>);
 

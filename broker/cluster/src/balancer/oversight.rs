@@ -1,4 +1,5 @@
-//! Rule 0: finishes the moves that can end, and cancels the balancer's own moves that have become pointless.
+//! Rule 0: finishes the moves that can end, and cancels the balancer's own moves that have become
+//! pointless.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +20,8 @@ pub(super) struct Oversight {
 }
 
 impl Oversight {
-    /// Returns the moves to finish. Cancels an own move whose target has been unable to copy for `patience`.
+    /// Returns the moves to finish. Cancels an own move whose target has been unable to copy for
+    /// `patience`.
     pub(super) fn review(
         &mut self,
         layout: &mut Layout<'_>,

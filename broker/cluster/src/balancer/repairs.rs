@@ -22,7 +22,8 @@ struct Need<'a> {
     source: Option<BrokerId>,
 }
 
-/// Starts one repair for each partition that needs one, first for those with the fewest in-sync replicas.
+/// Starts one repair for each partition that needs one, first for those with the fewest in-sync
+/// replicas.
 pub(super) fn repair(layout: &mut Layout<'_>, rules: &Rules) -> Rebuilds {
     let mut needs = needs(layout, rules);
     needs.sort_by_key(|need| need.entry.partition.isr.len());
@@ -89,13 +90,14 @@ fn is_occupied(layout: &Layout<'_>, entry: Entry<'_>, reason: MoveReason) -> boo
             && !is_stuck(layout.image, entry)
 }
 
-/// Whether the move has copied everything, and only another replica can let it end. The repair then joins the move.
+/// Whether the move has copied everything, and only another replica can let it end. The repair then
+/// joins the move.
 fn is_stuck(image: &Image, entry: Entry<'_>) -> bool {
     matches!(check_finish(image, entry.topic, entry.partition), Err(MoveWait::TooFewInSync { .. }))
 }
 
-/// Reserves space for copying a replica again onto another disk of its broker. Returns `false` if that is impossible, or if
-/// too few other replicas are in sync to give up the old one.
+/// Reserves space for copying a replica again onto another disk of its broker. Returns `false` if
+/// that is impossible, or if too few other replicas are in sync to give up the old one.
 fn reserve_rebuild(layout: &mut Layout<'_>, entry: Entry<'_>, broker: BrokerId) -> bool {
     let (image, partition) = (layout.image, entry.partition);
     let is_copy = |it: &&Replica| partition.isr.contains(&it.broker) && is_healthy(image, it);

@@ -26,9 +26,11 @@ fields! {
         pub obstacles: Vec<Obstacle>,
         /// The bytes of all logs, for each broker with a recent usage report.
         pub log_bytes: Vec<(BrokerId, u64)>,
-        /// The most replicas minus the fewest, among the brokers that are neither draining nor lost, once all moves have ended.
+        /// The most replicas minus the fewest, among the brokers that are neither draining nor
+        /// lost, once all moves have ended.
         pub replica_skew: u32,
-        /// The same for the present leaders. Leaves out a controller that no broker can replace, because it leads last.
+        /// The same for the present leaders. Leaves out a controller that no broker can replace,
+        /// because it leads last.
         pub leader_skew: u32,
     }
 
@@ -48,11 +50,13 @@ fields! {
     pub struct Obstacle {
         /// The rule that cannot act.
         pub reason: MoveReason,
-        /// Whether replicas are missing or a disk is filling up. Other obstacles only leave the cluster uneven.
+        /// Whether replicas are missing or a disk is filling up. Other obstacles only leave the
+        /// cluster uneven.
         pub is_urgent: bool,
         /// The number of affected partitions; 0 if the obstacle concerns brokers.
         pub partitions: u32,
-        /// The task, the cause and the remedy. Names no topic, because the reader may not have the right to see it.
+        /// The task, the cause and the remedy. Names no topic, because the reader may not have the
+        /// right to see it.
         pub message: String,
         /// One of the affected partitions.
         pub example: Option<TopicPartition>,
@@ -72,7 +76,8 @@ impl BalanceReport {
         self.moving.is_empty() && self.queued == 0 && self.pause.is_none()
     }
 
-    /// One line that says what the balancer does, such as `moving 4 partitions (3 drain, 1 manual), 12 more queued`.
+    /// One line that says what the balancer does, such as
+    /// `moving 4 partitions (3 drain, 1 manual), 12 more queued`.
     pub fn activity(&self) -> String {
         let count: u64 = self.moving.iter().map(|(_, count)| u64::from(*count)).sum();
         let reasons = self.moving.iter().map(|(reason, count)| format!("{count} {reason}"));

@@ -1,6 +1,7 @@
 //! The state of each broker, as far as the balancer's decisions depend on it.
 //!
-//! A [`Roster`] contains no times: two equal rosters lead to the same decisions, so a round can be skipped.
+//! A [`Roster`] contains no times: two equal rosters lead to the same decisions, so a round can be
+//! skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -49,7 +50,8 @@ pub(super) struct Roster {
     lost_directories: Vec<(BrokerId, DirectoryId)>,
 }
 
-/// The times since which brokers and directories are in their states. The metadata contains no times.
+/// The times since which brokers and directories are in their states. The metadata contains no
+/// times.
 #[derive(Debug, Default)]
 pub(super) struct Timers {
     /// Whether each broker is fenced, and since when that is so.
@@ -79,7 +81,8 @@ impl Timers {
 }
 
 impl Roster {
-    /// A broker counts as arriving for `settle` after it has registered, and again after it was unfenced.
+    /// A broker counts as arriving for `settle` after it has registered, and again after it was
+    /// unfenced.
     pub(super) fn new(
         image: &Image,
         measurements: &Measurements,
@@ -139,11 +142,12 @@ impl Roster {
             || self.lost_directories.contains(&(replica.broker, replica.directory))
     }
 
-    /// Whether several brokers are down, and a third of all. That is more likely a failure of a rack or of the network than of
-    /// disks, and copying all their replicas would overload the others.
+    /// Whether several brokers are down, and a third of all. That is more likely a failure of a
+    /// rack or of the network than of disks, and copying all their replicas would overload the
+    /// others.
     ///
-    /// A broker that is down and has no `replicas` counts as removed. Otherwise the first failure that was healed would prevent
-    /// the healing of the second.
+    /// A broker that is down and has no `replicas` counts as removed. Otherwise the first failure
+    /// that was healed would prevent the healing of the second.
     pub(super) fn has_outage(&self, replicas: &Tally) -> bool {
         let is_down = |it: &(_, &Member)| matches!(it.1.standing, Standing::Down | Standing::Lost);
         let running = self.staying().filter(|it| !is_down(it)).count();
@@ -151,7 +155,8 @@ impl Roster {
         down >= 2 && 3 * down >= running + down
     }
 
-    /// Whether the first report of a broker is about to arrive. A choice without that broker would soon be regretted.
+    /// Whether the first report of a broker is about to arrive. A choice without that broker would
+    /// soon be regretted.
     pub(super) fn awaits_report(&self) -> bool {
         self.members.values().any(|it| it.standing == Standing::Arriving && !it.is_measured)
     }
@@ -181,7 +186,8 @@ impl Roster {
         })
     }
 
-    /// The number of racks among these brokers. A broker without a rack counts as a rack of its own.
+    /// The number of racks among these brokers. A broker without a rack counts as a rack of its
+    /// own.
     pub(super) fn count_racks(&self, brokers: &[BrokerId]) -> usize {
         brokers.iter().map(|broker| self.rack(*broker)).collect::<BTreeSet<_>>().len()
     }

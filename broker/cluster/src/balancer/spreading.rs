@@ -1,4 +1,5 @@
-//! Rules 4 to 6: spreads replicas over racks, relieves full disks, and evens out the numbers of replicas.
+//! Rules 4 to 6: spreads replicas over racks, relieves full disks, and evens out the numbers of
+//! replicas.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -39,8 +40,8 @@ pub(super) fn spread_over_racks(layout: &mut Layout<'_>) {
     }
 }
 
-/// Rule 5: moves the largest replicas that fit elsewhere off each overfull disk. After a move has ended, its source needs
-/// `settle` to delete the files.
+/// Rule 5: moves the largest replicas that fit elsewhere off each overfull disk. After a move has
+/// ended, its source needs `settle` to delete the files.
 pub(super) fn relieve_disks(layout: &mut Layout<'_>, settle: Duration) {
     let (roster, measurements) = (layout.roster, layout.measurements);
     for broker in roster.sharers.iter().copied() {
@@ -108,8 +109,8 @@ enum Evened {
     Busy,
 }
 
-/// Rule 6: evens out each topic, and then the sums. Counting by topic first keeps many idle partitions of one topic from
-/// outweighing a busy topic.
+/// Rule 6: evens out each topic, and then the sums. Counting by topic first keeps many idle
+/// partitions of one topic from outweighing a busy topic.
 pub(super) fn even_out_replicas(layout: &mut Layout<'_>) {
     let sharers = &layout.roster.sharers;
     let topics = (0..layout.topics.len()).map(|position| even_out(layout, Scope::Topic(position)));
@@ -142,7 +143,8 @@ fn even_out(layout: &mut Layout<'_>, scope: Scope) -> Evened {
     }
     let mut candidates = candidates(layout, scope);
     let mut evened = Evened::Done;
-    // The count of a broker that has to wait. An emptier broker must not give up replicas in its place.
+    // The count of a broker that has to wait. An emptier broker must not give up replicas in its
+    // place.
     let mut count_min = 0;
     loop {
         let load = |it: &BrokerId| (scope.tally(layout).of(*it), layout.replicas.of(*it));

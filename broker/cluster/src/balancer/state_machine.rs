@@ -30,14 +30,16 @@ const SPACE_REVIEWED_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BalancerOptions {
-    /// The time for which nothing is evened out after a broker has joined or returned. It can be short: only a few copies run at
-    /// a time, so little is wasted if more brokers follow.
+    /// The time for which nothing is evened out after a broker has joined or returned. It can be
+    /// short: only a few copies run at a time, so little is wasted if more brokers follow.
     pub settle: Duration,
-    /// The time for which the target of an own move may be unable to copy, if `heal_after_ms` is not shorter.
+    /// The time for which the target of an own move may be unable to copy, if `heal_after_ms` is
+    /// not shorter.
     pub patience: Duration,
     /// The age from which a usage report is ignored.
     pub report_age_max: Duration,
-    /// The interval in which preferred leaders get their partitions back, unless there is a cause to do it earlier.
+    /// The interval in which preferred leaders get their partitions back, unless there is a cause
+    /// to do it earlier.
     pub election_interval: Duration,
 }
 
@@ -119,7 +121,8 @@ impl Balancer {
         self.observe(image, now) || self.is_report_stale && !self.progress.is_empty()
     }
 
-    /// The requests to submit, in this order. Call this with each new image, and at least once a second.
+    /// The requests to submit, in this order. Call this with each new image, and at least once a
+    /// second.
     pub fn round(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
         let requests = if self.observe(image, now) { self.plan(image, now) } else { Vec::new() };
         if std::mem::take(&mut self.is_report_stale) {
@@ -129,7 +132,8 @@ impl Balancer {
         requests
     }
 
-    /// Advances the timers, which also run while the balancer is off. Returns whether the rules have to run.
+    /// Advances the timers, which also run while the balancer is off. Returns whether the rules
+    /// have to run.
     fn observe(&mut self, image: &Image, now: Monotonic) -> bool {
         if image.metadata_version() < OPERATIONS_SINCE {
             return false;
@@ -227,8 +231,8 @@ impl Balancer {
     }
 }
 
-/// Runs rules 4 to 6. Rules 4 and 6 wait for earlier rules whose moves are queued, because those change the counts. Rule 5 never
-/// pauses: a disk that has filled up is itself a cause of pauses.
+/// Runs rules 4 to 6. Rules 4 and 6 wait for earlier rules whose moves are queued, because those
+/// change the counts. Rule 5 never pauses: a disk that has filled up is itself a cause of pauses.
 fn spread_replicas(layout: &mut Layout<'_>, may_even_out: bool, settle: Duration) {
     if may_even_out && layout.decisions.queued == 0 {
         spreading::spread_over_racks(layout);

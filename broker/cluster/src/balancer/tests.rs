@@ -1,4 +1,5 @@
-//! Tests of the balancer against the real controller, with brokers that copy at once unless they are stalled.
+//! Tests of the balancer against the real controller, with brokers that copy at once unless they
+//! are stalled.
 
 mod evening;
 mod oversight;
@@ -362,7 +363,8 @@ impl World {
         self.round()
     }
 
-    /// Runs rounds for at least ten seconds, and until the balancer has nothing left to do at present.
+    /// Runs rounds for at least ten seconds, and until the balancer has nothing left to do at
+    /// present.
     #[track_caller]
     fn settle(&mut self) {
         self.pass(0);

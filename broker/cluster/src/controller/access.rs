@@ -1,4 +1,5 @@
-//! Changes of users, ACLs and quotas. The broker that receives a request has authorized it, and has derived the keys.
+//! Changes of users, ACLs and quotas. The broker that receives a request has authorized it, and has
+//! derived the keys.
 
 use thalweg_protocol::access::{
     Acl, AclFilter, Permission, Quota, QuotaEntity, QuotaKey, QuotaValue, ScramCredential,
@@ -21,10 +22,12 @@ pub const QUOTAS_MAX: usize = 40_000;
 /// The maximum number of edits in one request. Elections wait while it is planned.
 pub const EDITS_MAX: usize = 10_000;
 
-/// The maximum number of ACLs that one request removes. Its response lists them, and is stored in the metadata.
+/// The maximum number of ACLs that one request removes. Its response lists them, and is stored in
+/// the metadata.
 pub const ACLS_REMOVED_MAX: usize = 10_000;
 
-/// The maximum number of ACLs that one request reads for its filters, which takes about half a second.
+/// The maximum number of ACLs that one request reads for its filters, which takes about half a
+/// second.
 const ACLS_SEARCHED_MAX: usize = 10_000_000;
 
 variants! {
@@ -50,8 +53,9 @@ variants! {
             user: String,
             hash: ScramHash,
         } = 4,
-        /// Removes the credentials, the quotas and the allowing ACLs of a user, so that a later user of that name inherits no
-        /// right. Refused if there are none. Denials stay, because a certificate or a token can still have that name.
+        /// Removes the credentials, the quotas and the allowing ACLs of a user, so that a later
+        /// user of that name inherits no right. Refused if there are none. Denials stay, because a
+        /// certificate or a token can still have that name.
         RemoveUser {
             user: String,
         } = 5,
@@ -74,7 +78,8 @@ variants! {
     }
 }
 
-/// Plans lists of edits in order. Each list takes effect completely or not at all; its result is the ACLs that it removes.
+/// Plans lists of edits in order. Each list takes effect completely or not at all; its result is
+/// the ACLs that it removes.
 pub(crate) fn alter_access(
     image: &Image,
     lists: &[Vec<AccessEdit>],
@@ -92,13 +97,15 @@ pub(crate) fn alter_access(
     Ok((plan.into_records(), results))
 }
 
-/// Refuses a request with more than [`EDITS_MAX`] edits. An empty list counts, too, because it gets a result.
+/// Refuses a request with more than [`EDITS_MAX`] edits. An empty list counts, too, because it gets
+/// a result.
 pub(crate) fn check_edit_count(lists: &[Vec<AccessEdit>]) -> Result<(), Refusal> {
     let count: usize = lists.iter().map(|edits| edits.len().max(1)).sum();
     if count > EDITS_MAX { Err(Refusal::TooManyEdits { count, max: EDITS_MAX }) } else { Ok(()) }
 }
 
-/// Refuses a request whose filters would read more than [`ACLS_SEARCHED_MAX`] ACLs, and names the number of filters that fit.
+/// Refuses a request whose filters would read more than [`ACLS_SEARCHED_MAX`] ACLs, and names the
+/// number of filters that fit.
 fn check_searches(access: &Access, lists: &[Vec<AccessEdit>]) -> Result<(), Refusal> {
     let filters = lists.iter().flatten().filter_map(|edit| match edit {
         AccessEdit::RemoveAcls { filter } => Some(filter),
@@ -113,7 +120,8 @@ fn check_searches(access: &Access, lists: &[Vec<AccessEdit>]) -> Result<(), Refu
 }
 
 impl Image {
-    /// The image after these edits, in any metadata version and with a fixed salt key. For tests of other packages.
+    /// The image after these edits, in any metadata version and with a fixed salt key. For tests of
+    /// other packages.
     pub fn with_access(&self, edits: &[AccessEdit]) -> Result<Self, Refusal> {
         Ok(AccessDraft::of(self, edits, ACLS_REMOVED_MAX, &mut || 1)?.image)
     }

@@ -1,11 +1,14 @@
 //! Attaches the store to a cluster that has lost metadata, was restored, or is new.
 //!
-//! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its settings or are created.
-//!    They keep the retention that was in force, whatever this cluster's defaults are.
-//!    If that may cost the cluster records of its own, the order must accept the loss.
-//! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are compared as after a recovery.
-//! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it then writes a catalog of the
-//!    next era; its partitions get leaders once that catalog is written.
+//! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its
+//!    settings or are created. They keep the retention that was in force, whatever this cluster's
+//!    defaults are. If that may cost the cluster records of its own, the order must accept the
+//!    loss.
+//! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are
+//!    compared as after a recovery.
+//! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it
+//!    then writes a catalog of the next era; its partitions get leaders once that catalog is
+//!    written.
 //! 4. The disks keep their records until the leaders have checked the objects.
 
 use std::sync::Arc;
@@ -43,7 +46,8 @@ fields! {
         pub newest: Option<(CatalogName, Bytes)>,
         /// Whether the cluster writes to the store afterwards.
         pub take_over: bool,
-        /// Whether the cluster keeps its own heads, although the catalog is unknown, damaged or missing.
+        /// Whether the cluster keeps its own heads, although the catalog is unknown, damaged or
+        /// missing.
         pub ignore_catalog: bool,
         /// Whether the catalog may replace records that only this cluster has.
         pub discard_local: bool,
@@ -129,7 +133,8 @@ pub(crate) fn attach(
     Ok((plan.into_records(), attachment))
 }
 
-/// Notes in each head where its objects continue, and adds the pending markers that the catalog lacks.
+/// Notes in each head where its objects continue, and adds the pending markers that the catalog
+/// lacks.
 fn mark_seams(image: &Image, order: &AttachOrder) -> Vec<Record> {
     let marked = |(at, head): (TopicPartition, Head)| {
         let last_epoch = head.last.map_or(LeaderEpoch::UNCHECKED, |last| last.name.epoch);
@@ -184,8 +189,9 @@ fn check_none_is_skipped(skipped: &[TopicName], order: &AttachOrder) -> Result<(
     Err(Refusal::Attach { reason })
 }
 
-/// Keeps the tiered partitions from getting leaders until the store is attached, because the store may have records that the
-/// metadata does not know. A cluster with a new id does not keep the names of catalogs.
+/// Keeps the tiered partitions from getting leaders until the store is attached, because the store
+/// may have records that the metadata does not know. A cluster with a new id does not keep the
+/// names of catalogs.
 pub(super) fn await_store(plan: &mut Plan, keeps_catalogs: bool) -> Result<(), Refusal> {
     let image = plan.image();
     if !image.uses_store() {
@@ -310,7 +316,8 @@ fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
     Ok(TopicCreated { topic: stored.id, name, internal: false, configs, partitions, factor }.into())
 }
 
-/// Gives a topic the partitions and the settings that it has in the catalog, and the `retention` where it sets nothing.
+/// Gives a topic the partitions and the settings that it has in the catalog, and the `retention`
+/// where it sets nothing.
 fn adopt_topic(
     plan: &mut Plan,
     stored: &Topic,
@@ -343,8 +350,9 @@ fn adopt_topic(
     plan.add(replicas::reconfigure(&topic, configs, rules))
 }
 
-/// A partition that takes writes may have other records than the catalog's objects, and then loses its later records, too. And
-/// the disks may no longer have the records that only this cluster's own catalog lists.
+/// A partition that takes writes may have other records than the catalog's objects, and then loses
+/// its later records, too. And the disks may no longer have the records that only this cluster's
+/// own catalog lists.
 fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
     let ranges = image.partitions().filter_map(|(topic, partition)| {
         let at = TopicPartition::new(topic.id, partition.index);
@@ -358,7 +366,8 @@ fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
             .zip(stored)
             .filter(|(own, stored)| stored.last.is_some() && stored.last != own.last);
         let (start, end) = if let Some((own, stored)) = forked.filter(|_| takes_writes) {
-            // Both clusters may have uploaded, and the heads do not tell where their histories part.
+            // Both clusters may have uploaded, and the heads do not tell where their histories
+            // part.
             (own.log_start.min(stored.log_start), own_end.max(stored_end))
         } else if takes_writes && own_end < stored_end {
             (own_end, stored_end)

@@ -1,4 +1,5 @@
-//! Changes to running brokers: fencing, shutdown, problems with log directories, and the directories of replicas.
+//! Changes to running brokers: fencing, shutdown, problems with log directories, and the
+//! directories of replicas.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,9 +37,10 @@ fields! {
 
 /// Fences or unfences a broker. Returns no records if nothing changes and there are no reports.
 ///
-/// A broker asks to be unfenced once its logs are open. It reports logs that are recovering or unclean, lack records, or
-/// contain batches of a leader epoch that the image does not know. Missing records count only the first time: a broker that
-/// got no response reports them again, although its replicas may have caught up or been elected since.
+/// A broker asks to be unfenced once its logs are open. It reports logs that are recovering or
+/// unclean, lack records, or contain batches of a leader epoch that the image does not know.
+/// Missing records count only the first time: a broker that got no response reports them again,
+/// although its replicas may have caught up or been elected since.
 pub(crate) fn change_fence(
     image: &Image,
     broker: BrokerId,
@@ -77,8 +79,9 @@ pub(crate) fn change_fence(
     Ok(plan.into_records())
 }
 
-/// Fences brokers that have ended at about the same time. One after the other, the first would lose its place in each ISR to
-/// members that can no longer commit anything, and its complete log would not count in the next election.
+/// Fences brokers that have ended at about the same time. One after the other, the first would lose
+/// its place in each ISR to members that can no longer commit anything, and its complete log would
+/// not count in the next election.
 pub(crate) fn fence_together(
     image: &Image,
     starts: &[(BrokerId, BrokerEpoch)],
@@ -109,7 +112,8 @@ pub(crate) fn fence_together(
 /// | lacks records | the only one of the partition, and in sync | leads in an epoch that marks the loss: no replica has more |
 /// | lacks records | any other | is no longer electable |
 ///
-/// No checksum covers the leader epoch of a batch. A quorum loses no metadata, so there an epoch that never began is damage.
+/// No checksum covers the leader epoch of a batch. A quorum loses no metadata, so there an epoch
+/// that never began is damage.
 fn take_report(
     image: &Image,
     broker: BrokerId,
@@ -137,8 +141,9 @@ fn take_report(
     draft.report_end(broker, report.last_epoch, report.log_end);
 }
 
-/// Prepares a broker's shutdown: its leaderships move to other in-sync replicas, and it leaves each ISR that has enough
-/// members without it. Returns the number of partitions that it still leads because no other replica can.
+/// Prepares a broker's shutdown: its leaderships move to other in-sync replicas, and it leaves each
+/// ISR that has enough members without it. Returns the number of partitions that it still leads
+/// because no other replica can.
 pub(crate) fn stop(
     image: &Image,
     broker: BrokerId,
@@ -154,8 +159,9 @@ pub(crate) fn stop(
     Ok((plan.into_records(), u32::try_from(led).unwrap_or(u32::MAX)))
 }
 
-/// Records which log directories of a broker are unusable, and which are full or slow. Replicas in unusable ones are
-/// treated as fenced; those in the others lead or stay in an ISR only if there are not enough other replicas.
+/// Records which log directories of a broker are unusable, and which are full or slow. Replicas in
+/// unusable ones are treated as fenced; those in the others lead or stay in an ISR only if there
+/// are not enough other replicas.
 pub(crate) fn report_directories(
     image: &Image,
     broker: BrokerId,
@@ -190,8 +196,9 @@ pub(crate) fn report_directories(
     Ok(plan.into_records())
 }
 
-/// Moves leaderships away from the broker's replicas in the directories selected by `picks`, and removes these replicas
-/// from each ISR that has `min.insync.replicas` healthy members without them.
+/// Moves leaderships away from the broker's replicas in the directories selected by `picks`, and
+/// removes these replicas from each ISR that has `min.insync.replicas` healthy members without
+/// them.
 fn avoid(
     plan: &mut Plan,
     broker: BrokerId,
@@ -239,8 +246,9 @@ pub(crate) fn register_directory(
     Ok(vec![DirectoryRegistered { broker, directory }.into()])
 }
 
-/// Records the directories in which a broker has created the folders of its replicas. Each replica succeeds or fails
-/// separately, because its topic may have been deleted; one record contains those that succeed.
+/// Records the directories in which a broker has created the folders of its replicas. Each replica
+/// succeeds or fails separately, because its topic may have been deleted; one record contains those
+/// that succeed.
 pub(crate) fn assign_directories(
     image: &Image,
     broker: BrokerId,
@@ -262,8 +270,9 @@ pub(crate) fn assign_directories(
 
 /// Checks an assignment. Returns whether it changes anything.
 ///
-/// If the replica was removed and added again since its folder was created, a late request must not count for the new one: its
-/// broker may have deleted the folder. Each removal starts a leader epoch.
+/// If the replica was removed and added again since its folder was created, a late request must not
+/// count for the new one: its broker may have deleted the folder. Each removal starts a leader
+/// epoch.
 fn check_assignment(
     image: &Image,
     known: &Broker,

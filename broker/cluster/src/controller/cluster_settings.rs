@@ -41,7 +41,8 @@ pub(crate) fn change_settings(
             text.map(|text| normalized(name, text)).transpose()
         };
         let value = value.map_err(refuse)?;
-        // Kafka's tools reset the throttles of all brokers that a move has named, also of those that are gone.
+        // Kafka's tools reset the throttles of all brokers that a move has named, also of those
+        // that are gone.
         if value.is_some() && *broker != BrokerId::NONE && image.broker(*broker).is_none() {
             return Err(Refusal::UnknownBroker { broker: *broker });
         }

@@ -93,8 +93,8 @@ pub(super) fn of_new_topic(
     }
 }
 
-/// Checks the settings that `topic` has after a request which gives it the replicas of `after`, and returns them as they
-/// are stored.
+/// Checks the settings that `topic` has after a request which gives it the replicas of `after`, and
+/// returns them as they are stored.
 pub(super) fn altered(
     image: &Image,
     topic: &Topic,
@@ -181,7 +181,8 @@ impl Owner<'_> {
         // A setting that is reset gets today's default.
         sources.kept.retain(|kept, _| values.iter().all(|(name, _)| name != kept));
         settings.keep_defaults(self.replicas);
-        // The default minimum follows the factor, but the replicas of a move must also agree on the durability.
+        // The default minimum follows the factor, but the replicas of a move must also agree on the
+        // durability.
         settings.keep_defaults(self.longest);
         let config = settings.sources.resolve();
         self.check_switch(&config, rules)?;
@@ -230,7 +231,8 @@ impl Owner<'_> {
         Refusal::Config { name: self.name.clone(), reason }
     }
 
-    /// A setting, as text, that the releases before [`OPERATIONS_SINCE`] refuse, and would ignore or misread if it were stored.
+    /// A setting, as text, that the releases before [`OPERATIONS_SINCE`] refuse, and would ignore
+    /// or misread if it were stored.
     fn needs_upgrade(self, settings: &TopicSettings, rules: &Rules) -> Option<String> {
         let (minimum, replicas) = (settings.minimum(), self.replicas);
         // Groups need their topic whatever the default is.
@@ -245,7 +247,8 @@ impl Owner<'_> {
     }
 }
 
-/// Before [`OPERATIONS_SINCE`], `flush.messages` is only another name of `durability`, with two values.
+/// Before [`OPERATIONS_SINCE`], `flush.messages` is only another name of `durability`, with two
+/// values.
 fn flush_messages_as_durability((name, value): (&str, Option<String>)) -> (&str, Option<String>) {
     if name != FLUSH_MESSAGES {
         return (name, value);

@@ -1,7 +1,8 @@
-//! Spreads the coordinators of groups, which are the leaders of `__consumer_offsets`, over the brokers that have its replicas.
+//! Spreads the coordinators of groups, which are the leaders of `__consumer_offsets`, over the
+//! brokers that have its replicas.
 //!
-//! The topic may have been created while the cluster had one broker, which then comes first in every list of replicas. Only the
-//! order of these lists changes here; no replica moves.
+//! The topic may have been created while the cluster had one broker, which then comes first in
+//! every list of replicas. Only the order of these lists changes here; no replica moves.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +12,9 @@ use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
 use super::{OFFSETS_TOPIC, Refusal, election};
 
-/// Changes preferred leaders while one has at least two partitions more than another replica. A new preferred leader leads at
-/// once if it is in sync, and otherwise when it joins the ISR. Fenced brokers count, too, so that a restart changes nothing.
+/// Changes preferred leaders while one has at least two partitions more than another replica. A new
+/// preferred leader leads at once if it is in sync, and otherwise when it joins the ISR. Fenced
+/// brokers count, too, so that a restart changes nothing.
 pub(super) fn spread(plan: &mut Plan) -> Result<(), Refusal> {
     let image = plan.image();
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return Ok(()) };

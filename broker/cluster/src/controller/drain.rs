@@ -1,5 +1,5 @@
-//! Marks a broker as draining: it gets no new replicas, the balancer moves its replicas away, and its vote goes to another
-//! broker.
+//! Marks a broker as draining: it gets no new replicas, the balancer moves its replicas away, and
+//! its vote goes to another broker.
 
 use thalweg_protocol::BrokerId;
 
@@ -58,7 +58,8 @@ fn brokers_needed(topic: &Topic) -> usize {
     lengths.fold(topic.replication_factor(), usize::max)
 }
 
-/// Checks that the cluster no longer needs a draining broker, which can then be removed while it runs.
+/// Checks that the cluster no longer needs a draining broker, which can then be removed while it
+/// runs.
 pub(crate) fn check_drained(image: &Image, broker: BrokerId) -> Result<(), Refusal> {
     let replicas = image.replica_count(broker);
     let reason = if replicas > 0 {

@@ -7,8 +7,9 @@
 //! | recovering | once its log goes at least as far as that of another recovering replica |
 //! | unclean | once no replica is electable and all unclean ones have reported, if its log goes furthest; not while its topic awaits the store |
 //!
-//! A disk can lose synced records without a trace, so a restarted replica cannot tell whether its log is complete. But each
-//! recovering replica had all committed records. If at most one disk has failed, the further of two such logs still has them.
+//! A disk can lose synced records without a trace, so a restarted replica cannot tell whether its
+//! log is complete. But each recovering replica had all committed records. If at most one disk has
+//! failed, the further of two such logs still has them.
 
 use std::cmp::Reverse;
 
@@ -33,7 +34,8 @@ pub fn is_healthy(image: &Image, replica: &Replica) -> bool {
             .is_some_and(|known| !known.stopping && !known.troubled.contains(&replica.directory))
 }
 
-/// Elects the best available replica if the leader is offline. If none is available, the partition has no leader.
+/// Elects the best available replica if the leader is offline. If none is available, the partition
+/// has no leader.
 pub(super) fn elect(image: &Image, draft: &mut PartitionDraft<'_>) {
     let partition = draft.entry();
     let leader = partition.leader;
@@ -80,8 +82,8 @@ fn is_confirmed(partition: &Partition, broker: BrokerId) -> bool {
     partition.isr.len() + partition.eligible.len() == 1 || ends.any(|end| Some(end) <= own)
 }
 
-/// The best live replica among those that `may_lead`. A controller that nobody can replace is the last choice: while it is
-/// offline, no other broker could be elected.
+/// The best live replica among those that `may_lead`. A controller that nobody can replace is the
+/// last choice: while it is offline, no other broker could be elected.
 fn best(
     image: &Image,
     partition: &Partition,
@@ -102,7 +104,8 @@ fn best(
     best.map(|(_, replica)| replica.broker)
 }
 
-/// The unclean replica whose log goes furthest, once no replica is electable and all unclean ones have reported.
+/// The unclean replica whose log goes furthest, once no replica is electable and all unclean ones
+/// have reported.
 fn furthest(image: &Image, partition: &Partition) -> Option<BrokerId> {
     if !partition.isr.is_empty() || !partition.eligible.is_empty() {
         return None;

@@ -1,4 +1,5 @@
-//! Changes the replication factor of a topic by moves, and stores the factor that results from moves.
+//! Changes the replication factor of a topic by moves, and stores the factor that results from
+//! moves.
 
 use std::cmp::Ordering;
 
@@ -26,7 +27,8 @@ impl Resize {
         Self::between(&moving.from, &moving.to).filter(|_| moving.reason == MoveReason::Manual)
     }
 
-    /// A new factor is stored when its moves start. If it stayed, the balancer would start the cancelled moves again.
+    /// A new factor is stored when its moves start. If it stayed, the balancer would start the
+    /// cancelled moves again.
     pub(super) fn by_cancelling(moving: &Move) -> Option<Self> {
         Self::between(&moving.to, &moving.from).filter(|_| moving.reason == MoveReason::Factor)
     }
@@ -40,8 +42,8 @@ impl Resize {
     }
 }
 
-/// Starts a move for each partition that would not have `factor` replicas. A move that is under way keeps as much of its target
-/// as it can.
+/// Starts a move for each partition that would not have `factor` replicas. A move that is under way
+/// keeps as much of its target as it can.
 pub(super) fn start_moves(image: &Image, topic: &Topic, factor: usize) -> Vec<Record> {
     let mut placement = Placement::of_topic(image, topic);
     let mut records = Vec::new();
@@ -63,8 +65,8 @@ pub(super) fn start_moves(image: &Image, topic: &Topic, factor: usize) -> Vec<Re
     records
 }
 
-/// One shorter list lowers the factor, so that the balancer adds nothing to that list. Longer lists raise the factor once all
-/// partitions have them.
+/// One shorter list lowers the factor, so that the balancer adds nothing to that list. Longer lists
+/// raise the factor once all partitions have them.
 pub(super) fn after_resizes(topic: &Topic, resizes: &[Resize]) -> Option<Factor> {
     let factor = topic.replication_factor();
     let shortened = resizes.iter().filter_map(|resize| match resize {
@@ -88,7 +90,8 @@ pub(super) fn after_growth(topic: &Topic, wanted: usize) -> Option<Factor> {
     Some(Factor::new(longest.clamp(topic.replication_factor(), wanted), topic.is_automatic()))
 }
 
-/// Stores the factor of a topic whose replicas have changed since `before`, and the settings that depend on its replicas.
+/// Stores the factor of a topic whose replicas have changed since `before`, and the settings that
+/// depend on its replicas.
 pub(super) fn store(
     plan: &mut Plan,
     before: &Topic,
@@ -98,7 +101,8 @@ pub(super) fn store(
     plan.add(Vec::from_iter(factor.and_then(|it| replicas::factor_record(before, it))))?;
     let Some(topic) = plan.image().topic(before.id) else { return Ok(()) };
     let mut settings = TopicSettings::of(before, &rules.topic_defaults);
-    // During a move, even a topic with the factor 1 has several replicas, which must agree on its durability.
+    // During a move, even a topic with the factor 1 has several replicas, which must agree on its
+    // durability.
     let longest = topic.partitions.iter().map(|partition| partition.replicas.len()).max();
     settings.keep_defaults(longest.unwrap_or(1));
     let minimum = topic.insync_replicas_min().min(topic.replication_factor());

@@ -104,7 +104,8 @@ pub(crate) fn extend(image: &Image, extensions: &[Extension]) -> (Vec<Record>, E
     )
 }
 
-/// Makes the disks keep the records of these partitions until their leaders have checked the objects.
+/// Makes the disks keep the records of these partitions until their leaders have checked the
+/// objects.
 pub(crate) fn suspect(
     image: &Image,
     partitions: &[TopicPartition],
@@ -123,8 +124,8 @@ pub(crate) fn suspect(
     change_heads(image, partitions, |at| (*at, &[]), change).0
 }
 
-/// Begins a leader epoch for a suspicion, before lost objects are replaced by objects with other names. The uploads of the
-/// former epoch would go on listing the lost names.
+/// Begins a leader epoch for a suspicion, before lost objects are replaced by objects with other
+/// names. The uploads of the former epoch would go on listing the lost names.
 pub(crate) fn restart_uploads(image: &Image, at: TopicPartition) -> Vec<Record> {
     let head = image.tiering().head(at);
     let suspicion = head.and_then(|head| head.suspicion).filter(|it| !it.has_own_epoch);
@@ -154,8 +155,8 @@ pub(crate) fn clear_suspicions(
     change_heads(image, checked, |(at, _)| (*at, &[]), change).0
 }
 
-/// Plans each part on the result of the earlier parts. One record has all changed heads. `target` returns the partition of a
-/// part, and the pending markers of its new last object.
+/// Plans each part on the result of the earlier parts. One record has all changed heads. `target`
+/// returns the partition of a part, and the pending markers of its new last object.
 fn change_heads<T>(
     image: &Image,
     parts: &[T],
@@ -248,7 +249,8 @@ pub(crate) fn confirm_catalog(image: &Image, name: CatalogName) -> Result<Vec<Re
     Ok(plan.into_records())
 }
 
-/// Records why a broker cannot upload, for the check of the cluster. Returns no record if nothing changes.
+/// Records why a broker cannot upload, for the check of the cluster. Returns no record if nothing
+/// changes.
 pub(crate) fn report_store(
     image: &Image,
     broker: BrokerId,

@@ -1,5 +1,5 @@
-//! Changes of the ISR: a leader proposes one, and the controller checks that the leader and the members have not been
-//! replaced or restarted.
+//! Changes of the ISR: a leader proposes one, and the controller checks that the leader and the
+//! members have not been replaced or restarted.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,8 @@ variants! {
     /// Why a replica is removed from the ISR or from the eligible replicas.
     #[derive(Copy)]
     pub enum RemovalReason {
-        /// It has not caught up for too long. It lacks no record that was committed while it was a member.
+        /// It has not caught up for too long. It lacks no record that was committed while it was a
+        /// member.
         Lag = 1,
         /// It may lack committed records, and must not be elected.
         MayLackRecords = 2,
@@ -40,18 +41,21 @@ fields! {
         pub leader_epoch: LeaderEpoch,
         /// The partition epoch that the leader knows.
         pub partition_epoch: PartitionEpoch,
-        /// The new ISR, including the leader. The current one, without removals, reports that all electable replicas have
-        /// synced the records that were committed before the topic became `synced`, or before a recovery.
+        /// The new ISR, including the leader. The current one, without removals, reports that all
+        /// electable replicas have synced the records that were committed before the topic became
+        /// `synced`, or before a recovery.
         pub members: Vec<IsrMember>,
         /// Replicas that are removed from the ISR or from the eligible ones, with the reason.
         pub removed: Vec<(BrokerId, RemovalReason)>,
     }
 }
 
-/// Changes the ISR of many partitions, as their leader proposes. Each change succeeds or fails separately.
+/// Changes the ISR of many partitions, as their leader proposes. Each change succeeds or fails
+/// separately.
 ///
-/// A proposal that contains the current partition epoch is always completed: if it is rejected, the partition epoch
-/// still increases, so that the leader sees this in the next image, and late copies of the request are stale.
+/// A proposal that contains the current partition epoch is always completed: if it is rejected, the
+/// partition epoch still increases, so that the leader sees this in the next image, and late copies
+/// of the request are stale.
 pub(crate) fn change_isr(
     image: &Image,
     leader: BrokerId,
@@ -108,7 +112,8 @@ fn accept(image: &Image, topic: &Topic, asked: &IsrChange, draft: &mut Partition
     }
 }
 
-/// Refuses a proposal that refers to an earlier state of the partition. The leader has already seen a later image.
+/// Refuses a proposal that refers to an earlier state of the partition. The leader has already seen
+/// a later image.
 fn check_current(image: &Image, broker: BrokerId, asked: &IsrChange) -> Result<(), Refusal> {
     let at = asked.partition;
     let partition = image.partition(at).ok_or(Refusal::UnknownPartition { partition: at })?;

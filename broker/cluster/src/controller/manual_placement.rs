@@ -38,7 +38,8 @@ pub(super) fn check_count(name: &TopicName, added: usize, lists: usize) -> Resul
     Err(refuse(name, index(0), reason))
 }
 
-/// Creates the partitions from number `from` on, and pins them. Each needs as many `replicas` as the others, and a live broker.
+/// Creates the partitions from number `from` on, and pins them. Each needs as many `replicas` as
+/// the others, and a live broker.
 pub(super) fn place(
     image: &Image,
     name: &TopicName,
@@ -66,7 +67,8 @@ pub(super) fn place(
     Ok(partitions)
 }
 
-/// Checks that the brokers can hold the replicas of one partition. A draining broker can if it `has_replica` already.
+/// Checks that the brokers can hold the replicas of one partition. A draining broker can if it
+/// `has_replica` already.
 pub(super) fn check_brokers(
     image: &Image,
     brokers: &[BrokerId],

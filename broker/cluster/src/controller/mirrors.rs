@@ -1,7 +1,9 @@
-//! Mirrors: the checks of their settings, the leader epochs of their partitions, and their promotion.
+//! Mirrors: the checks of their settings, the leader epochs of their partitions, and their
+//! promotion.
 //!
-//! Only a creation sets `mirror.source` and `mirror.first.epoch`. Only a promotion removes the former and sets
-//! `mirror.end.epoch`. Otherwise a tool that manages settings could end a mirror, or make a topic read-only.
+//! Only a creation sets `mirror.source` and `mirror.first.epoch`. Only a promotion removes the
+//! former and sets `mirror.end.epoch`. Otherwise a tool that manages settings could end a mirror,
+//! or make a topic read-only.
 
 use std::sync::Arc;
 
@@ -40,7 +42,8 @@ pub(super) fn check_new(image: &Image, name: &TopicName, configs: &Configs) -> R
     ))
 }
 
-/// Keeps the settings of a mirror in `altered`, the result of a request. Refuses a request that names another value.
+/// Keeps the settings of a mirror in `altered`, the result of a request. Refuses a request that
+/// names another value.
 pub(super) fn keep_settings(
     topic: &Topic,
     asked: &TopicChange,
@@ -62,7 +65,8 @@ pub(super) fn keep_settings(
     Ok(altered)
 }
 
-/// New partitions of a topic with these settings. In a mirror their leader epochs are above those of the source.
+/// New partitions of a topic with these settings. In a mirror their leader epochs are above those
+/// of the source.
 pub(super) fn with_initial_epoch(
     mut partitions: Vec<Arc<Partition>>,
     configs: &Configs,
@@ -74,7 +78,8 @@ pub(super) fn with_initial_epoch(
     partitions
 }
 
-/// Ends a mirror and starts the same leader epoch in all its partitions, in one change. Returns that epoch.
+/// Ends a mirror and starts the same leader epoch in all its partitions, in one change. Returns
+/// that epoch.
 pub(crate) fn promote(image: &Image, name: &str) -> Result<(Vec<Record>, LeaderEpoch), Refusal> {
     let topic =
         image.topic_named(name).ok_or_else(|| Refusal::UnknownTopic { name: name.to_owned() })?;

@@ -1,7 +1,7 @@
 //! The controller's decisions: turn an image and a request into records, or refuse the request.
 //!
-//! Pure functions without clock, files or random numbers; the caller passes new ids. They have no side effects: the
-//! records take effect when the log contains them and `replay` applies them.
+//! Pure functions without clock, files or random numbers; the caller passes new ids. They have no
+//! side effects: the records take effect when the log contains them and `replay` applies them.
 
 mod access;
 mod attachment;

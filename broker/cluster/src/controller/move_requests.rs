@@ -1,4 +1,5 @@
-//! The requests about moves: checks them, and keeps the factor and the minimum of each topic in line with its partitions.
+//! The requests about moves: checks them, and keeps the factor and the minimum of each topic in
+//! line with its partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +19,8 @@ fields! {
     /// The part of a request that concerns one partition.
     pub struct MoveOrder {
         pub partition: TopicPartition,
-        /// The epoch on which the decision is based. The order is refused if the partition has changed since.
+        /// The epoch on which the decision is based. The order is refused if the partition has
+        /// changed since.
         pub partition_epoch: Option<PartitionEpoch>,
         pub action: MoveAction,
     }
@@ -26,7 +28,8 @@ fields! {
 
 variants! {
     pub enum MoveAction {
-        /// Starts a move, or gives the current move another target. With [`MoveReason::Manual`], its end pins the partition.
+        /// Starts a move, or gives the current move another target. With [`MoveReason::Manual`],
+        /// its end pins the partition.
         Start {
             /// The brokers after the move, the preferred leader first.
             to: Vec<BrokerId>,
@@ -47,7 +50,8 @@ struct Effect {
     resize: Option<Resize>,
 }
 
-/// Carries out the orders. Each succeeds or fails separately; its result is whether it has changed the partition.
+/// Carries out the orders. Each succeeds or fails separately; its result is whether it has changed
+/// the partition.
 pub(crate) fn move_replicas(
     image: &Image,
     orders: &[MoveOrder],
@@ -178,7 +182,8 @@ fn check_target(
     if asked >= minimum.min(partition.target().count()) {
         return Ok(());
     }
-    // A default follows the factor, as in `topic alter`. Tools such as Terraform lower a factor only by moves.
+    // A default follows the factor, as in `topic alter`. Tools such as Terraform lower a factor
+    // only by moves.
     let lowers_factor = reason == MoveReason::Manual && asked < partition.settled_count();
     if lowers_factor && !TopicSettings::of(topic, &rules.topic_defaults).sets_minimum() {
         return Ok(());

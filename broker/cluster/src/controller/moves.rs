@@ -8,11 +8,11 @@
 //! finish   4 2 3                        one record, and a new leader epoch
 //! ```
 //!
-//! Replication and elections know nothing of moves. Only the removal of a replica can lose records, and [`check_finish`]
-//! decides about that.
+//! Replication and elections know nothing of moves. Only the removal of a replica can lose records,
+//! and [`check_finish`] decides about that.
 //!
-//! An operator's move pins its partition and changes the topic's factor only when it finishes, so a cancellation has nothing to
-//! undo.
+//! An operator's move pins its partition and changes the topic's factor only when it finishes, so a
+//! cancellation has nothing to undo.
 
 use std::fmt;
 
@@ -68,8 +68,9 @@ impl fmt::Display for MoveWait {
 ///
 /// 1. The partition has a leader, so the members of the ISR have all committed records.
 /// 2. Each new replica is in the ISR and healthy.
-/// 3. If a leaving replica may be elected, enough of the remaining replicas are in the ISR and healthy: `min.insync.replicas`,
-///    and as many as are in sync without the move. In a `synced` topic, the leader has also reported their syncs.
+/// 3. If a leaving replica may be elected, enough of the remaining replicas are in the ISR and
+///    healthy: `min.insync.replicas`, and as many as are in sync without the move. In a `synced`
+///    topic, the leader has also reported their syncs.
 pub fn check_finish(image: &Image, topic: &Topic, partition: &Partition) -> Result<(), MoveWait> {
     let Some(Move { from, to, .. }) = &partition.moving else { return Ok(()) };
     if partition.leader == BrokerId::NONE {
@@ -107,8 +108,8 @@ pub fn check_finish(image: &Image, topic: &Topic, partition: &Partition) -> Resu
     Ok(())
 }
 
-/// Starts a move, or gives the current move another target. Finishes it at once if no replica has to be copied, and then
-/// returns it.
+/// Starts a move, or gives the current move another target. Finishes it at once if no replica has
+/// to be copied, and then returns it.
 pub(super) fn start(
     image: &Image,
     topic: &Topic,
@@ -124,7 +125,8 @@ pub(super) fn start(
     if partition.moving.is_none() && to == from {
         return None;
     }
-    // The target of an earlier request stops copying. Without a leader it stays: its log may be the best that is left.
+    // The target of an earlier request stops copying. Without a leader it stays: its log may be the
+    // best that is left.
     let is_needed = |broker: &BrokerId| {
         from.contains(broker)
             || to.contains(broker)

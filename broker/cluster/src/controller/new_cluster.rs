@@ -1,8 +1,9 @@
 //! Plans a new cluster from a copy of one broker's disks, such as a backup.
 //!
-//! The new cluster has another id and this broker only, so it knows no address of the original, and the brokers of the two
-//! clusters refuse each other. The topics stay, each partition with one replica, and so do users, ACLs and quotas.
-//! The defaults of the cluster stay, too, because other defaults could delete records.
+//! The new cluster has another id and this broker only, so it knows no address of the original, and
+//! the brokers of the two clusters refuse each other. The topics stay, each partition with one
+//! replica, and so do users, ACLs and quotas. The defaults of the cluster stay, too, because other
+//! defaults could delete records.
 
 use std::sync::Arc;
 
@@ -18,8 +19,8 @@ use crate::metadata::record::{
     BrokerRegistered, ClusterCreated, Record, SettingsChanged, TopicConfigChanged,
 };
 
-/// The records that lead from the empty image to cluster `cluster`, with `broker` as its only broker. A partition of which
-/// the broker has no replica begins empty.
+/// The records that lead from the empty image to cluster `cluster`, with `broker` as its only
+/// broker. A partition of which the broker has no replica begins empty.
 pub fn plan_new_cluster(
     image: &Image,
     broker: BrokerId,
@@ -60,8 +61,9 @@ pub fn plan_new_cluster(
     Ok(plan.image().to_records().into_iter().filter_map(keep).collect())
 }
 
-/// Makes the broker the only replica and the leader. The copy of the log may be newer than the copy of the metadata, so
-/// leader epochs are skipped as in a recovery. A tiered partition gets its leader when the store is attached.
+/// Makes the broker the only replica and the leader. The copy of the log may be newer than the copy
+/// of the metadata, so leader epochs are skipped as in a recovery. A tiered partition gets its
+/// leader when the store is attached.
 fn keep_only(broker: BrokerId, topic: &Topic, draft: &mut PartitionDraft<'_>) {
     let empty = Replica { broker, directory: DirectoryId::NONE };
     let replica = draft.entry().replica(broker).cloned().unwrap_or(empty);

@@ -12,7 +12,8 @@
 //! any      -> unclean  : the cluster was recovered from a copy of its metadata
 //! ```
 //!
-//! An electable replica is also *recovering* from the start of its broker until it leads or joins the ISR.
+//! An electable replica is also *recovering* from the start of its broker until it leads or joins
+//! the ISR.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::EPOCHS_SKIPPED;
@@ -68,7 +69,8 @@ impl<'a> PartitionDraft<'a> {
         self.fence_together(&[broker]);
     }
 
-    /// Fences the brokers in one step. If too few members remain to commit records, all of them stay electable.
+    /// Fences the brokers in one step. If too few members remain to commit records, all of them
+    /// stay electable.
     pub(super) fn fence_together(&mut self, brokers: &[BrokerId]) {
         for broker in brokers {
             self.resign(*broker);
@@ -83,7 +85,8 @@ impl<'a> PartitionDraft<'a> {
         }
     }
 
-    /// Removes a replica that may lack committed records from all lists, even if it is the last member.
+    /// Removes a replica that may lack committed records from all lists, even if it is the last
+    /// member.
     pub(super) fn expel(&mut self, broker: BrokerId) {
         if self.new.isr.contains(&broker) {
             self.set_isr(self.isr_without(broker), &[broker]);
@@ -96,8 +99,8 @@ impl<'a> PartitionDraft<'a> {
         self.forget_end(broker);
     }
 
-    /// Expels a replica whose disk has lost records. Until there is a leader, the other recovering replicas are still compared
-    /// with it: its disk is the one that has failed.
+    /// Expels a replica whose disk has lost records. Until there is a leader, the other recovering
+    /// replicas are still compared with it: its disk is the one that has failed.
     pub(super) fn lost_records(&mut self, broker: BrokerId) {
         let was_recovering = self.new.recovering.contains(&broker);
         self.expel(broker);
@@ -106,8 +109,8 @@ impl<'a> PartitionDraft<'a> {
         }
     }
 
-    /// Handles an unclean stop if the topic does not wait for syncs. A replica that was electable is compared with the
-    /// other unclean ones once no replica is electable.
+    /// Handles an unclean stop if the topic does not wait for syncs. A replica that was electable
+    /// is compared with the other unclean ones once no replica is electable.
     pub(super) fn stopped_uncleanly(&mut self, broker: BrokerId) {
         let was_listed = self.new.is_listed(broker);
         self.expel(broker);
@@ -116,7 +119,8 @@ impl<'a> PartitionDraft<'a> {
         }
     }
 
-    /// Handles the start of a broker: its replica remains electable, but only after a comparison of its log.
+    /// Handles the start of a broker: its replica remains electable, but only after a comparison of
+    /// its log.
     pub(super) fn recovers(&mut self, broker: BrokerId) {
         self.forget_end(broker);
         if self.new.is_electable(broker) && !self.new.recovering.contains(&broker) {
@@ -124,8 +128,9 @@ impl<'a> PartitionDraft<'a> {
         }
     }
 
-    /// Starts a new epoch if the replica is recovering and eligible under a leader. With an earlier image, that leader would
-    /// count it as in sync, and commit records beyond the end that the replica has reported for the next election.
+    /// Starts a new epoch if the replica is recovering and eligible under a leader. With an earlier
+    /// image, that leader would count it as in sync, and commit records beyond the end that the
+    /// replica has reported for the next election.
     pub(super) fn keep_from_commits(&mut self, broker: BrokerId) {
         let Partition { leader, eligible, recovering, .. } = &self.new;
         if *leader != BrokerId::NONE && eligible.contains(&broker) && recovering.contains(&broker) {
@@ -133,14 +138,15 @@ impl<'a> PartitionDraft<'a> {
         }
     }
 
-    /// Handles the change of the topic from `replicated` to `synced`. Reports of the leader for the previous partition epoch
-    /// do not count.
+    /// Handles the change of the topic from `replicated` to `synced`. Reports of the leader for the
+    /// previous partition epoch do not count.
     pub(super) const fn await_sync(&mut self) {
         self.new.awaits_sync = true;
         self.raise();
     }
 
-    /// Handles the leader's report that all electable replicas have synced the records that were committed before.
+    /// Handles the leader's report that all electable replicas have synced the records that were
+    /// committed before.
     pub(super) const fn synced(&mut self) {
         self.new.awaits_sync = false;
     }
@@ -162,8 +168,8 @@ impl<'a> PartitionDraft<'a> {
         self.new.unclean_ends.push(ReplicaEnd { broker, last_epoch, log_end });
     }
 
-    /// Makes the broker the leader. If it is not in sync, it becomes the only member of the ISR, and the former members
-    /// may be elected after it.
+    /// Makes the broker the leader. If it is not in sync, it becomes the only member of the ISR,
+    /// and the former members may be elected after it.
     pub(super) fn lead(&mut self, broker: BrokerId) {
         self.new.leader = broker;
         let mut commits = self.new.isr.len() >= self.topic.insync_replicas_min();
@@ -180,7 +186,8 @@ impl<'a> PartitionDraft<'a> {
         self.forget_end(broker);
     }
 
-    /// Makes the broker the leader although it may lack committed records. Records that only the others have are lost.
+    /// Makes the broker the leader although it may lack committed records. Records that only the
+    /// others have are lost.
     pub(super) fn lead_uncleanly(&mut self, broker: BrokerId) {
         let others: Vec<BrokerId> = self.new.brokers().filter(|one| *one != broker).collect();
         self.set_isr(vec![broker], &others);
@@ -190,15 +197,15 @@ impl<'a> PartitionDraft<'a> {
         self.new.unclean_epoch = self.new.leader_epoch;
     }
 
-    /// Handles metadata from a copy that may lack the last changes. The ISR is then unknown, so the replicas are
-    /// compared. The replica on broker `lost` is included only if there is no other.
+    /// Handles metadata from a copy that may lack the last changes. The ISR is then unknown, so the
+    /// replicas are compared. The replica on broker `lost` is included only if there is no other.
     ///
-    /// A new topic's replicas are in sync before their directories are known. The copy may lack the directories
-    /// although their folders contain records by now. A replica that was about to be copied again is not in sync, and
-    /// is not included.
+    /// A new topic's replicas are in sync before their directories are known. The copy may lack the
+    /// directories although their folders contain records by now. A replica that was about to be
+    /// copied again is not in sync, and is not included.
     ///
-    /// The winner may have been out of sync, and may have committed records only in memory. Until it reports its sync, a
-    /// power failure must therefore lead to another comparison.
+    /// The winner may have been out of sync, and may have committed records only in memory. Until
+    /// it reports its sync, a power failure must therefore lead to another comparison.
     pub(super) fn recover(&mut self, lost: BrokerId) {
         let replicas = self.new.replicas.iter();
         let may_have_records = |replica: &&Replica| {
@@ -212,8 +219,8 @@ impl<'a> PartitionDraft<'a> {
         self.compare(compared, EPOCHS_SKIPPED);
     }
 
-    /// Ends the leadership, because the store may have another history. The next leader is elected uncleanly, among the replicas
-    /// on which an election depends now.
+    /// Ends the leadership, because the store may have another history. The next leader is elected
+    /// uncleanly, among the replicas on which an election depends now.
     pub(super) fn compare_again(&mut self, epochs_skipped: i32) {
         let new = &self.new;
         let counts = |one: &BrokerId| {
@@ -241,16 +248,16 @@ impl<'a> PartitionDraft<'a> {
         };
     }
 
-    /// Raises the leader epoch above `last_epoch`, which a log contains: a new leader's epoch must be higher. Logs can
-    /// only be ahead of metadata that was restored from an older copy.
+    /// Raises the leader epoch above `last_epoch`, which a log contains: a new leader's epoch must
+    /// be higher. Logs can only be ahead of metadata that was restored from an older copy.
     pub(super) fn raise_above(&mut self, last_epoch: LeaderEpoch) {
         if last_epoch > self.new.leader_epoch {
             self.new.leader_epoch = last_epoch.next();
         }
     }
 
-    /// Replaces the replicas; the new ones must include the ISR. If replicas are removed, a new leader epoch starts, so
-    /// that they no longer count.
+    /// Replaces the replicas; the new ones must include the ISR. If replicas are removed, a new
+    /// leader epoch starts, so that they no longer count.
     pub(super) fn set_replicas(&mut self, replicas: Vec<Replica>) {
         let is_gone = |one: &BrokerId| !replicas.iter().any(|replica| replica.broker == *one);
         let gone: Vec<BrokerId> = self.new.brokers().filter(is_gone).collect();
@@ -285,7 +292,8 @@ impl<'a> PartitionDraft<'a> {
         self.new.pinned = pinned;
     }
 
-    /// Makes the leader the preferred leader, also for the time after a move. The other replicas keep their order.
+    /// Makes the leader the preferred leader, also for the time after a move. The other replicas
+    /// keep their order.
     pub(super) fn prefer_leader(&mut self) {
         let leader = self.new.leader;
         self.new.replicas.sort_by_key(|replica| replica.broker != leader);
@@ -295,7 +303,8 @@ impl<'a> PartitionDraft<'a> {
         }
     }
 
-    /// Lets the leader continue in a new epoch: reports of replicas from the previous one no longer count.
+    /// Lets the leader continue in a new epoch: reports of replicas from the previous one no longer
+    /// count.
     pub(super) const fn begin_epoch(&mut self) {
         self.new.leader_epoch = self.old.leader_epoch.next();
     }

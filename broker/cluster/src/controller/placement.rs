@@ -1,7 +1,8 @@
 //! Places replicas evenly on brokers and racks.
 //!
-//! Leaders and replicas are counted within their topic first, and in the whole cluster only to break ties. Otherwise a new
-//! broker would lead all partitions of the next topic, and the idle partitions of one topic would outweigh a busy topic.
+//! Leaders and replicas are counted within their topic first, and in the whole cluster only to
+//! break ties. Otherwise a new broker would lead all partitions of the next topic, and the idle
+//! partitions of one topic would outweigh a busy topic.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,8 +16,8 @@ use crate::metadata::record::QUORUM_SINCE;
 #[derive(Debug)]
 pub(super) struct Placement {
     brokers: Vec<Load>,
-    /// For each first and second replica, the number of such partitions in the topic. The second replica leads when the first
-    /// one fails.
+    /// For each first and second replica, the number of such partitions in the topic. The second
+    /// replica leads when the first one fails.
     successions: BTreeMap<(BrokerId, BrokerId), usize>,
 }
 
@@ -27,7 +28,8 @@ struct Load {
     is_live: bool,
     /// Whether it is the controller, and no other broker can replace it now.
     is_controller: bool,
-    /// Whether it will remain such a controller. No leader could be elected for its partitions while it is down.
+    /// Whether it will remain such a controller. No leader could be elected for its partitions
+    /// while it is down.
     leads_last: bool,
     in_topic: Counts,
     in_cluster: Counts,
@@ -89,8 +91,8 @@ impl Placement {
         }
     }
 
-    /// The number of brokers that are not draining, including fenced ones: a broker that is only restarting gets replicas
-    /// if there are too few others.
+    /// The number of brokers that are not draining, including fenced ones: a broker that is only
+    /// restarting gets replicas if there are too few others.
     pub(super) const fn broker_count(&self) -> usize {
         self.brokers.len()
     }
@@ -108,7 +110,8 @@ impl Placement {
         self.place_on(index, &chosen)
     }
 
-    /// A new partition on these brokers. Replicas on live brokers are in sync, and the first of them leads.
+    /// A new partition on these brokers. Replicas on live brokers are in sync, and the first of
+    /// them leads.
     pub(super) fn place_on(&self, index: PartitionIndex, brokers: &[BrokerId]) -> Arc<Partition> {
         let replicas = brokers.iter().copied().map(unassigned).collect();
         let mut partition = Partition::new(index, replicas);
@@ -146,8 +149,8 @@ impl Placement {
         chosen.split_off(held.len())
     }
 
-    /// Prefers the broker that leads the fewest partitions. If every broker gets a replica, even one that is down gets its
-    /// share: it leads once it is in sync.
+    /// Prefers the broker that leads the fewest partitions. If every broker gets a replica, even
+    /// one that is down gets its share: it leads once it is in sync.
     fn cost_of_leader(&self, load: &Load, chosen: &[BrokerId], factor: usize) -> impl Ord + use<> {
         let is_first_of_all = chosen.is_empty() && factor == self.brokers.len();
         let is_replicated = factor > 1;

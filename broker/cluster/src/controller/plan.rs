@@ -7,7 +7,8 @@ use crate::metadata::replay_error::ReplayError;
 
 use super::partition_draft::PartitionDraft;
 
-/// The records planned so far. Each part of a request is planned on the result of the previous parts.
+/// The records planned so far. Each part of a request is planned on the result of the previous
+/// parts.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     image: Image,
@@ -24,8 +25,9 @@ impl Plan {
         &self.image
     }
 
-    /// Adds records to the plan and applies them to its image. Refuses a kind of record that the metadata version lacks,
-    /// because that record would stop the brokers of an earlier release. After a refusal the plan must be discarded.
+    /// Adds records to the plan and applies them to its image. Refuses a kind of record that the
+    /// metadata version lacks, because that record would stop the brokers of an earlier release.
+    /// After a refusal the plan must be discarded.
     pub(crate) fn add(&mut self, records: Vec<Record>) -> Result<(), Refusal> {
         let mut version = self.image.metadata_version();
         for record in &records {
@@ -43,8 +45,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Like [`add`](Self::add), for all records of a request: only together must they keep the invariants. After a refusal the
-    /// plan is unchanged.
+    /// Like [`add`](Self::add), for all records of a request: only together must they keep the
+    /// invariants. After a refusal the plan is unchanged.
     pub(crate) fn add_request(&mut self, records: Vec<Record>) -> Result<(), Refusal> {
         let mut next = Self::on(&self.image);
         next.add(records)?;

@@ -14,16 +14,18 @@ const BLOCK_IDS: i64 = 1_000;
 /// The number of ids to skip if metadata was lost: more than it can have assigned.
 const SKIPPED_IDS: i64 = 1_000_000_000;
 
-/// The number of ids by which the first id of a new cluster grows per millisecond: more than a cluster can assign. The ids
-/// stay below 2^53 until 2109, so that clients in JavaScript can represent them.
+/// The number of ids by which the first id of a new cluster grows per millisecond: more than a
+/// cluster can assign. The ids stay below 2^53 until 2109, so that clients in JavaScript can
+/// represent them.
 const FIRST_ID_PER_MS: i64 = 1 << 11;
 
 /// The first producer id of a cluster that is formed at `now`.
 ///
-/// The cluster may replace one whose data was deleted while its producers still run, and many of Kafka's clients never
-/// request a new id. If an id was assigned again, the batches of one producer would be dropped as duplicates of the other's.
-/// So a cluster begins above all ids that an older one can have assigned. If the clock was wrong then or is now, producers of
-/// the older cluster may have ids that this one has not assigned yet: their batches are refused until they restart.
+/// The cluster may replace one whose data was deleted while its producers still run, and many of
+/// Kafka's clients never request a new id. If an id was assigned again, the batches of one producer
+/// would be dropped as duplicates of the other's. So a cluster begins above all ids that an older
+/// one can have assigned. If the clock was wrong then or is now, producers of the older cluster may
+/// have ids that this one has not assigned yet: their batches are refused until they restart.
 pub fn first_producer_id(now: TimestampMs) -> ProducerId {
     // Leave as many ids to assign, whatever the clock says.
     ProducerId::new(now.get().max(0).saturating_mul(FIRST_ID_PER_MS).min(i64::MAX / 2))
@@ -111,8 +113,8 @@ pub(super) fn begin_with(first: ProducerId) -> Option<Record> {
     (first > ProducerId::new(0)).then(|| record.into())
 }
 
-/// Skips ids that lost metadata may have assigned. If one was assigned again, the first batches of the new producer would
-/// be dropped as duplicates.
+/// Skips ids that lost metadata may have assigned. If one was assigned again, the first batches of
+/// the new producer would be dropped as duplicates.
 pub(super) fn skip_lost(image: &Image) -> Record {
     let next = image.producer_next().get().saturating_add(SKIPPED_IDS);
     ProducerIdsReserved { broker: BrokerId::NONE, next: ProducerId::new(next) }.into()

@@ -1,7 +1,9 @@
-//! Recovery: the cluster continues from a copy of its metadata, because the controller's disk is lost.
+//! Recovery: the cluster continues from a copy of its metadata, because the controller's disk is
+//! lost.
 //!
-//! The copy may lack the last changes. Epochs and ids that these have assigned must not be assigned again, and the ISRs
-//! are unknown. So every broker starts fenced, and the replicas are compared when their brokers report them.
+//! The copy may lack the last changes. Epochs and ids that these have assigned must not be assigned
+//! again, and the ISRs are unknown. So every broker starts fenced, and the replicas are compared
+//! when their brokers report them.
 
 use std::sync::Arc;
 

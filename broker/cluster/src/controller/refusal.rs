@@ -24,7 +24,8 @@ pub enum Refusal {
     /// A topic with this name exists.
     #[error("topic {name} exists already")]
     TopicExists { name: TopicName },
-    /// The name is too similar to that of another topic, which the caller may have no right to know.
+    /// The name is too similar to that of another topic, which the caller may have no right to
+    /// know.
     #[error(
         "topic {name}: metrics would not distinguish it from an existing topic, because '.' and '_' are the same there"
     )]
@@ -192,7 +193,8 @@ pub enum Refusal {
     /// The partition does not exist.
     #[error("there is no partition {partition}")]
     UnknownPartition { partition: TopicPartition },
-    /// The proposal comes from a broker that does not lead the partition, or leads it in another epoch.
+    /// The proposal comes from a broker that does not lead the partition, or leads it in another
+    /// epoch.
     #[error(
         "partition {partition}: broker {broker} proposes for leader epoch {found}; broker {leader} leads in epoch {current}"
     )]

@@ -1,4 +1,5 @@
-//! Registers starting brokers: each start gets a new epoch, and its replicas remain electable or not.
+//! Registers starting brokers: each start gets a new epoch, and its replicas remain electable or
+//! not.
 
 use std::sync::Arc;
 
@@ -24,7 +25,8 @@ fields! {
     pub struct Registration {
         /// The cluster of its log directories. If the metadata is empty, the cluster to create.
         pub cluster: ClusterId,
-        /// Its number, or [`BrokerId::NONE`] to get one assigned: always the same for the same log directories.
+        /// Its number, or [`BrokerId::NONE`] to get one assigned: always the same for the same log
+        /// directories.
         pub broker: BrokerId,
         /// A random number that identifies this start; 0 if it has none.
         pub incarnation: u64,
@@ -41,11 +43,12 @@ fields! {
     /// The state of a log directory at the start of its broker.
     pub struct RegisteredDirectory {
         pub id: DirectoryId,
-        /// The marks that it contains, the newest last. A broker adds one before each registration and removes the
-        /// older ones after it. A directory without the mark of the last registration is an older copy.
+        /// The marks that it contains, the newest last. A broker adds one before each registration
+        /// and removes the older ones after it. A directory without the mark of the last
+        /// registration is an older copy.
         pub marks: Vec<u64>,
-        /// Whether its logs are complete up to the last write: after a clean stop, and after a kill that left the page
-        /// cache intact.
+        /// Whether its logs are complete up to the last write: after a clean stop, and after a kill
+        /// that left the page cache intact.
         pub is_intact: bool,
     }
 }
@@ -63,10 +66,12 @@ impl RegisteredDirectory {
     }
 }
 
-/// Registers a broker's start, and creates the cluster if there is none. Returns the broker's number and new epoch.
+/// Registers a broker's start, and creates the cluster if there is none. Returns the broker's
+/// number and new epoch.
 ///
-/// In a cluster with other brokers, the broker is fenced until it has opened its logs, and leads nothing, because its
-/// replicas may have lost records. A single broker leads again immediately: there is no other replica to compare with.
+/// In a cluster with other brokers, the broker is fenced until it has opened its logs, and leads
+/// nothing, because its replicas may have lost records. A single broker leads again immediately:
+/// there is no other replica to compare with.
 pub(crate) fn register(
     image: &Image,
     asked: &Registration,
@@ -103,7 +108,8 @@ pub(crate) fn register(
     let has_older_copy = !registered.older_copies.is_empty();
     plan.add(vec![registered.into()])?;
     if has_older_copy {
-        // The metadata may come from the same older copy, so that assigned producer ids are missing in it.
+        // The metadata may come from the same older copy, so that assigned producer ids are missing
+        // in it.
         plan.add(vec![producer_ids::skip_lost(image)])?;
     }
     if is_alone {
@@ -120,8 +126,8 @@ pub(crate) fn register(
     Ok((plan.into_records(), broker, epoch))
 }
 
-/// The number that the broker requests, or that of the owner of its directories, or that of the dead broker at its addresses, or
-/// the next free one.
+/// The number that the broker requests, or that of the owner of its directories, or that of the
+/// dead broker at its addresses, or the next free one.
 fn broker_id(image: &Image, asked: &Registration) -> Result<BrokerId, Refusal> {
     let mut asked_for = asked.broker;
     for directory in &asked.directories {
@@ -146,11 +152,12 @@ fn broker_id(image: &Image, asked: &Registration) -> Result<BrokerId, Refusal> {
     Ok(last.map_or(FIRST_BROKER, |last| BrokerId::new(last.get().saturating_add(1))))
 }
 
-/// The registered broker with exactly the addresses of a blank one, which has neither an id nor a known log directory. It may
-/// still run. Once it is dead, the blank broker gets its id: otherwise it would keep replicas and a vote that nobody serves.
+/// The registered broker with exactly the addresses of a blank one, which has neither an id nor a
+/// known log directory. It may still run. Once it is dead, the blank broker gets its id: otherwise
+/// it would keep replicas and a vote that nobody serves.
 ///
-/// A broker that was lost before a recovery has no successor. Its partitions wait for its logs until an operator removes it, which
-/// is possible only while no process has its id.
+/// A broker that was lost before a recovery has no successor. Its partitions wait for its logs
+/// until an operator removes it, which is possible only while no process has its id.
 pub(crate) fn predecessor<'a>(image: &'a Image, asked: &Registration) -> Option<&'a Arc<Broker>> {
     let owns_directory =
         |known: &Arc<Broker>| asked.directories.iter().any(|it| known.directories.contains(&it.id));
@@ -226,8 +233,8 @@ fn registered(
     }
 }
 
-/// Makes a single broker lead the same partitions in a new epoch, so that records and responses from before the restart are
-/// not mistaken for newer ones.
+/// Makes a single broker lead the same partitions in a new epoch, so that records and responses
+/// from before the restart are not mistaken for newer ones.
 fn lead_again(plan: &mut Plan, broker: BrokerId) -> Result<(), Refusal> {
     if plan.image().partitions().any(|(_, partition)| partition.leader == broker) {
         plan.add(vec![LeaderEpochsRaised { broker }.into()])?;
@@ -238,8 +245,8 @@ fn lead_again(plan: &mut Plan, broker: BrokerId) -> Result<(), Refusal> {
     )
 }
 
-/// Changes one replica after the start of its broker. Whatever the last stop was, a disk may have lost records since: a replica
-/// that remains electable is recovering.
+/// Changes one replica after the start of its broker. Whatever the last stop was, a disk may have
+/// lost records since: a replica that remains electable is recovering.
 ///
 /// | its directory | its topic | decision |
 /// |---|---|---|
@@ -257,7 +264,8 @@ fn restart(
     draft: &mut PartitionDraft<'_>,
 ) {
     let directory = draft.entry().replica(broker).map(|replica| replica.directory);
-    // Nothing is committed without an electable replica, so one that has no folder yet has nothing to lose.
+    // Nothing is committed without an electable replica, so one that has no folder yet has nothing
+    // to lose.
     if directory != Some(DirectoryId::NONE) {
         draft.recovers(broker);
     }

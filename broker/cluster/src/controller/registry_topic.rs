@@ -1,6 +1,7 @@
 //! Protects the topic of the schema registry.
 //!
-//! The registry orders its changes in one partition, and retention would delete schemas that records still need.
+//! The registry orders its changes in one partition, and retention would delete schemas that
+//! records still need.
 
 use thalweg_base::config::{
     CleanupPolicy, SCHEMA_REGISTRY, TopicConfig, TopicConfigError, TopicOverrides,

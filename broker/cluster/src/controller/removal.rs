@@ -27,7 +27,8 @@ fields! {
     }
 }
 
-/// Removes a broker that is fenced or drained. If records would be lost, changes nothing unless `accept_loss`.
+/// Removes a broker that is fenced or drained. If records would be lost, changes nothing unless
+/// `accept_loss`.
 pub(crate) fn remove_broker(
     image: &Image,
     broker: BrokerId,
@@ -74,15 +75,16 @@ pub(crate) fn remove_broker(
     Ok((plan.into_records(), removal))
 }
 
-/// Whether the broker may have committed records that no other replica is known to have. If there is a leader, it has all.
+/// Whether the broker may have committed records that no other replica is known to have. If there
+/// is a leader, it has all.
 fn is_last_copy(partition: &Partition, broker: BrokerId) -> bool {
     let mut others = partition.isr.iter().chain(&partition.eligible).filter(|one| **one != broker);
     let may_have_more = partition.is_only_copy(broker) || partition.is_listed(broker);
     may_have_more && others.next().is_none()
 }
 
-/// Gives each replica of the removed broker to one that has none of the partition, if there is one. Returns the numbers of
-/// replicas with and without a new broker.
+/// Gives each replica of the removed broker to one that has none of the partition, if there is one.
+/// Returns the numbers of replicas with and without a new broker.
 fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Refusal> {
     let image = plan.image().clone();
     let (mut placement, mut placed_topic) = (Placement::new(&image), None);
@@ -123,8 +125,9 @@ fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Re
     Ok((replaced, not_replaced))
 }
 
-/// The move of the partition without the removed broker. The successor, or else a replica that was to leave, takes its place in
-/// the target. A successor counts as added, so the move does not finish before the successor is in sync.
+/// The move of the partition without the removed broker. The successor, or else a replica that was
+/// to leave, takes its place in the target. A successor counts as added, so the move does not
+/// finish before the successor is in sync.
 fn move_without(
     partition: &Partition,
     removed: BrokerId,
@@ -141,8 +144,9 @@ fn move_without(
     (!to.is_empty()).then_some(Move { from, to, reason })
 }
 
-/// The broker with which a partition continues whose last complete copy is lost: one that has some of the records, or the new
-/// one if the partition had no other replica. `None` while all that have some are offline: an operator decides then.
+/// The broker with which a partition continues whose last complete copy is lost: one that has some
+/// of the records, or the new one if the partition had no other replica. `None` while all that have
+/// some are offline: an operator decides then.
 fn heir(
     image: &Image,
     partition: &Partition,
@@ -152,7 +156,8 @@ fn heir(
     let heir =
         if partition.replicas.len() > 1 { replicas::furthest(image, partition) } else { successor };
     let heir = heir?.broker;
-    // A replica that a move is still copying may be empty, and an offline replica would then discard its records.
+    // A replica that a move is still copying may be empty, and an offline replica would then
+    // discard its records.
     let is_unfinished = partition.is_added(heir) && !partition.is_listed(heir);
     (!is_unfinished || partition.is_only_copy(removed)).then_some(heir)
 }

@@ -14,7 +14,8 @@ use super::{Each, OFFSETS_TOPIC, Refusal, Rules, configs, election};
 use crate::metadata::image::{Configs, Factor, Image, Partition, PartitionEpoch, Replica, Topic};
 use crate::metadata::record::{FactorChanged, OPERATIONS_SINCE, Record};
 
-/// Refuses to remove replicas of a partition without a leader: the ones to remove may have records that the others lack.
+/// Refuses to remove replicas of a partition without a leader: the ones to remove may have records
+/// that the others lack.
 pub(super) fn check_removal(topic: &Topic, factor: usize) -> Result<(), Refusal> {
     let is_unsafe =
         |one: &&Arc<Partition>| one.leader == BrokerId::NONE && one.replicas.len() > factor;
@@ -24,8 +25,8 @@ pub(super) fn check_removal(topic: &Topic, factor: usize) -> Result<(), Refusal>
     }
 }
 
-/// Gives each partition that `concerns` selects `factor` replicas at once, without a move. New replicas start empty and join
-/// the ISR once they have caught up.
+/// Gives each partition that `concerns` selects `factor` replicas at once, without a move. New
+/// replicas start empty and join the ISR once they have caught up.
 pub(super) fn set_factor(
     image: &Image,
     topic: &Topic,
@@ -50,7 +51,8 @@ pub(super) fn set_factor(
     records
 }
 
-/// Chooses the replicas that remain, in their order. Prefers the leader, then electable replicas, then live ones.
+/// Chooses the replicas that remain, in their order. Prefers the leader, then electable replicas,
+/// then live ones.
 pub(super) fn kept(image: &Image, partition: &Partition, factor: usize) -> Vec<BrokerId> {
     let mut ranked: Vec<BrokerId> = partition.target().collect();
     ranked.sort_by_key(|broker| {
@@ -92,8 +94,9 @@ pub(super) fn grow_internal_topics(plan: &mut Plan, rules: &Rules) -> Result<(),
     plan.add(configs::record(&topic, &configs).into_iter().collect())
 }
 
-/// Raises the `min.insync.replicas` in force of a topic that got more replicas, as far as every partition has in-sync replicas.
-/// Earlier, writes would be refused. The default of an internal or automatic topic rises with its replicas.
+/// Raises the `min.insync.replicas` in force of a topic that got more replicas, as far as every
+/// partition has in-sync replicas. Earlier, writes would be refused. The default of an internal or
+/// automatic topic rises with its replicas.
 pub(super) fn raise_minimum(plan: &mut Plan, id: TopicId, rules: &Rules) -> Result<(), Refusal> {
     let may_rise = |it: &&Arc<Topic>| it.internal || it.factor.is_some();
     let Some(topic) = plan.image().topic(id).filter(may_rise) else { return Ok(()) };
@@ -126,7 +129,8 @@ pub(super) fn raise_minimum(plan: &mut Plan, id: TopicId, rules: &Rules) -> Resu
     plan.add(configs::record(topic, &configs).into_iter().collect())
 }
 
-/// Lowers the `min.insync.replicas` in force of the topics that have fewer replicas. `before` is the image before the request.
+/// Lowers the `min.insync.replicas` in force of the topics that have fewer replicas. `before` is
+/// the image before the request.
 pub(super) fn limit_minimums(
     plan: &mut Plan,
     before: &Image,
@@ -154,7 +158,8 @@ pub(super) fn reconfigure(topic: &Topic, configs: Configs, rules: &Rules) -> Vec
     let changed = Topic { configs: Arc::new(configs), ..topic.clone() };
     let becomes_synced =
         configs::waits_for_syncs(&changed, rules) && !configs::waits_for_syncs(topic, rules);
-    // Otherwise a late request could add an object to the next head, while the sweep deletes that object.
+    // Otherwise a late request could add an object to the next head, while the sweep deletes that
+    // object.
     let mut ends_tiering = topic.is_tiered() && !changed.is_tiered();
     if planted(Defect::SwitchOffInSameEpoch) {
         ends_tiering = false;
@@ -162,13 +167,14 @@ pub(super) fn reconfigure(topic: &Topic, configs: Configs, rules: &Rules) -> Vec
     let mut records = vec![record];
     for partition in &changed.partitions {
         let mut draft = PartitionDraft::new(&changed, partition);
-        // If the ISR has enough members for a new minimum, records may be committed without the eligible replicas, which are
-        // then no longer eligible. Without a leader nothing is committed, so they remain eligible.
+        // If the ISR has enough members for a new minimum, records may be committed without the
+        // eligible replicas, which are then no longer eligible. Without a leader nothing is
+        // committed, so they remain eligible.
         if partition.leader != BrokerId::NONE {
             draft.set_isr(partition.isr.clone(), &[]);
         }
-        // Until a replica has synced its log, a power loss can cost it committed records. The controller may learn of that
-        // only after the topic has become `synced`.
+        // Until a replica has synced its log, a power loss can cost it committed records. The
+        // controller may learn of that only after the topic has become `synced`.
         if becomes_synced {
             draft.await_sync();
         }
@@ -180,8 +186,9 @@ pub(super) fn reconfigure(topic: &Topic, configs: Configs, rules: &Rules) -> Vec
     records
 }
 
-/// Orders a broker to create the folders of lost replicas again and to copy them from their leaders. An empty list
-/// means all replicas in directories that the broker no longer has. A replica without another copy is refused.
+/// Orders a broker to create the folders of lost replicas again and to copy them from their
+/// leaders. An empty list means all replicas in directories that the broker no longer has. A
+/// replica without another copy is refused.
 pub(crate) fn rebuild(
     image: &Image,
     broker: BrokerId,
@@ -199,8 +206,9 @@ pub(crate) fn rebuild(
     Ok((plan.into_records(), results))
 }
 
-/// Like [`rebuild`], for replicas whose loss the operator accepts. The only replica of an internal topic, which cannot be
-/// deleted, begins empty. Each replacement begins an epoch, so a late copy of the request cannot delete the new log.
+/// Like [`rebuild`], for replicas whose loss the operator accepts. The only replica of an internal
+/// topic, which cannot be deleted, begins empty. Each replacement begins an epoch, so a late copy
+/// of the request cannot delete the new log.
 pub(crate) fn replace_lost(
     image: &Image,
     broker: BrokerId,
@@ -217,8 +225,8 @@ pub(crate) fn replace_lost(
     Ok((plan.into_records(), results))
 }
 
-/// Like [`rebuild`], without an operator: only if the partition has not changed since the decision, and has
-/// `min.insync.replicas` other replicas that are in sync and healthy.
+/// Like [`rebuild`], without an operator: only if the partition has not changed since the decision,
+/// and has `min.insync.replicas` other replicas that are in sync and healthy.
 pub(crate) fn rebuild_in_place(
     image: &Image,
     broker: BrokerId,
@@ -244,7 +252,8 @@ pub(crate) fn rebuild_in_place(
     Ok((plan.into_records(), results))
 }
 
-/// Removes the replica from all lists before its broker deletes its records. Refuses this for the last electable one.
+/// Removes the replica from all lists before its broker deletes its records. Refuses this for the
+/// last electable one.
 fn rebuild_one(
     image: &Image,
     broker: BrokerId,
@@ -275,10 +284,12 @@ fn rebuild_one(
     Ok(draft.finish().into_iter().collect())
 }
 
-/// Elects leaders manually. An empty list means every partition; without `leader`, the best replica is elected.
+/// Elects leaders manually. An empty list means every partition; without `leader`, the best replica
+/// is elected.
 ///
-/// With `unclean`, a partition gets a leader that may lack committed records, which are then lost. An existing leader is
-/// replaced only by a replica that is named, such as one that has halted because the leader lacks its records.
+/// With `unclean`, a partition gets a leader that may lack committed records, which are then lost.
+/// An existing leader is replaced only by a replica that is named, such as one that has halted
+/// because the leader lacks its records.
 pub(crate) fn elect(
     image: &Image,
     partitions: &[TopicPartition],
@@ -292,8 +303,8 @@ pub(crate) fn elect(
     elect_leaders(image, &leaders, unclean, false)
 }
 
-/// Like [`elect`], with a leader for each partition. With `pin`, a named leader also becomes the preferred leader, so that the
-/// balancer does not undo the election.
+/// Like [`elect`], with a leader for each partition. With `pin`, a named leader also becomes the
+/// preferred leader, so that the balancer does not undo the election.
 pub(crate) fn elect_leaders(
     image: &Image,
     leaders: &[(TopicPartition, BrokerId)],

@@ -1,10 +1,12 @@
 //! Plans the metadata of a cluster that is restored from a backup.
 //!
-//! The cluster has a new id and one broker, and knows no address of the original. Each partition has one replica, and each topic
-//! the replication factor of the original, so the balancer adds replicas when brokers join.
+//! The cluster has a new id and one broker, and knows no address of the original. Each partition
+//! has one replica, and each topic the replication factor of the original, so the balancer adds
+//! replicas when brokers join.
 //!
-//! Tiered partitions get no leaders until a store is attached: the original's store may have records beyond the backup, which
-//! would replace the records that a leader had acknowledged at those offsets.
+//! Tiered partitions get no leaders until a store is attached: the original's store may have
+//! records beyond the backup, which would replace the records that a leader had acknowledged at
+//! those offsets.
 
 use std::sync::Arc;
 
@@ -33,8 +35,8 @@ pub struct RestoredTopic {
     pub factor: Factor,
     /// The settings that were set for the topic.
     pub settings: Configs,
-    /// The settings that it got from the original's brokers. It keeps them, because another default could delete its records.
-    /// A default that the restored cluster has, too, stays a default.
+    /// The settings that it got from the original's brokers. It keeps them, because another default
+    /// could delete its records. A default that the restored cluster has, too, stays a default.
     pub defaults: Configs,
     /// For each partition, the highest leader epoch that the backup knows.
     pub leader_epochs: Vec<LeaderEpoch>,
@@ -69,7 +71,8 @@ impl RestoredTopic {
         }
     }
 
-    /// The settings as the metadata stores them while the topic has one replica. A restored mirror accepts writes.
+    /// The settings as the metadata stores them while the topic has one replica. A restored mirror
+    /// accepts writes.
     pub fn configs(&self) -> Configs {
         let is_kept = |(name, _): &(String, String)| TopicSettings::keeps_default(name);
         let (kept, mut own): (Configs, Configs) =
@@ -95,7 +98,8 @@ impl RestoredTopic {
         topic
     }
 
-    /// Clients may know later epochs of the original than the backup does, so epochs are skipped as in a recovery.
+    /// Clients may know later epochs of the original than the backup does, so epochs are skipped as
+    /// in a recovery.
     fn record(&self, replica: &Replica) -> Record {
         let partition = |(index, epoch): (i32, &LeaderEpoch)| {
             let first = Partition::new(PartitionIndex::new(index), vec![replica.clone()]);
@@ -139,7 +143,8 @@ pub fn plan_restoration(
         metadata_version_max: METADATA_VERSION,
         directories: vec![RegisteredDirectory::new(directory)],
     };
-    // The clock puts the ids above all that the original has assigned; the logs do so if a clock is wrong.
+    // The clock puts the ids above all that the original has assigned; the logs do so if a clock is
+    // wrong.
     let producer_id_first = producer_ids::first_producer_id(now).max(producer_max);
     let rules = Rules { producer_id_first, ..Rules::default() };
     let mut plan = Plan::on(&Image::default());

@@ -17,9 +17,11 @@ const REPLICATION_FACTOR_DEFAULT_MAX: usize = 3;
 pub struct Rules {
     /// The number of partitions if the request does not specify it; at least 1.
     pub partitions_default: i32,
-    /// The replication factor if the request does not specify it; `None` derives it from the number of brokers.
+    /// The replication factor if the request does not specify it; `None` derives it from the number
+    /// of brokers.
     pub replication_factor_default: Option<usize>,
-    /// The number of brokers in the `join` list while the cluster is being formed; 0 if there is no such list.
+    /// The number of brokers in the `join` list while the cluster is being formed; 0 if there is no
+    /// such list.
     pub brokers_listed: usize,
     /// The maximum number of topics, including internal ones.
     pub topics_max: usize,
@@ -27,7 +29,8 @@ pub struct Rules {
     pub partitions_per_topic_max: i32,
     /// The maximum number of partitions of all topics together.
     pub partitions_max: usize,
-    /// The maximum size of a request to a broker, in bytes. Up to metadata version 3, `max.message.bytes` must fit.
+    /// The maximum size of a request to a broker, in bytes. Up to metadata version 3,
+    /// `max.message.bytes` must fit.
     pub frame_bytes_max: u64,
     /// Defaults for topic settings.
     pub topic_defaults: TopicOverrides,
@@ -37,7 +40,8 @@ pub struct Rules {
     pub producer_id_first: ProducerId,
     /// The metadata version if the cluster is new.
     pub metadata_version_first: u16,
-    /// The mode of the balancer if the cluster is new. An upgraded cluster gets at most [`Balance::Heal`].
+    /// The mode of the balancer if the cluster is new. An upgraded cluster gets at most
+    /// [`Balance::Heal`].
     pub balance_first: Balance,
 }
 

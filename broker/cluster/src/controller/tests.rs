@@ -39,7 +39,8 @@ use crate::metadata::image::{Image, Partition};
 use crate::metadata::record::{AssignedReplica, METADATA_VERSION};
 use crate::request::{ControllerRequest, ControllerResponse};
 
-/// A cluster of brokers 1, 2, …, of which 1 is the controller. Broker `n` has the log directory `directory(n)`.
+/// A cluster of brokers 1, 2, …, of which 1 is the controller. Broker `n` has the log directory
+/// `directory(n)`.
 pub(super) struct Cluster {
     pub(super) image: Image,
     pub(super) rules: Rules,
@@ -102,8 +103,8 @@ impl Cluster {
         cluster
     }
 
-    /// Three brokers and the topic `t` with one partition on all of them, led by 2. Its replicas have their
-    /// directories.
+    /// Three brokers and the topic `t` with one partition on all of them, led by 2. Its replicas
+    /// have their directories.
     pub(super) fn with_partition(configs: &[(&str, &str)]) -> Self {
         let mut cluster = Self::of(3);
         let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));

@@ -5,7 +5,8 @@ use thalweg_protocol::{BrokerId, PartitionIndex, TopicId, TopicName};
 use crate::metadata::field::{fields, variants};
 use crate::metadata::image::Configs;
 
-/// The internal topic for groups and their offsets. Only brokers create it, write to it and change it.
+/// The internal topic for groups and their offsets. Only brokers create it, write to it and change
+/// it.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 fields! {
@@ -14,15 +15,18 @@ fields! {
         pub name: String,
         /// The number of partitions; `None` means the default, or that `replicas` decides.
         pub partitions: Option<i32>,
-        /// The number of replicas of each partition; `None` means the default, or that `replicas` decides.
+        /// The number of replicas of each partition; `None` means the default, or that `replicas`
+        /// decides.
         pub replication_factor: Option<i16>,
-        /// The brokers of each partition, the preferred leader first. If empty, the controller chooses them.
+        /// The brokers of each partition, the preferred leader first. If empty, the controller
+        /// chooses them.
         pub replicas: Vec<(PartitionIndex, Vec<BrokerId>)>,
         /// Settings that differ from the defaults.
         pub configs: Vec<(String, String)>,
         /// Whether it belongs to the brokers.
         pub internal: bool,
-        /// Whether its name must not differ from others only in `.` and `_`. Kafka's metrics would not distinguish them.
+        /// Whether its name must not differ from others only in `.` and `_`. Kafka's metrics would
+        /// not distinguish them.
         pub needs_metric_name: bool,
     }
 
@@ -45,7 +49,8 @@ fields! {
         pub partitions: Option<i32>,
         /// Whether a number of partitions that the topic already has is refused.
         pub must_grow: bool,
-        /// The brokers of each additional partition, the preferred leader first. If empty, the controller chooses them.
+        /// The brokers of each additional partition, the preferred leader first. If empty, the
+        /// controller chooses them.
         pub new_replicas: Vec<Vec<BrokerId>>,
         /// The new number of replicas of each partition.
         pub replication_factor: Option<i16>,
@@ -69,15 +74,16 @@ variants! {
 }
 
 variants! {
-    /// The change of one setting. Changes of lists are applied to the value that the topic has when the controller plans
-    /// them, so that concurrent ones do not undo each other.
+    /// The change of one setting. Changes of lists are applied to the value that the topic has when
+    /// the controller plans them, so that concurrent ones do not undo each other.
     pub enum SettingChange {
         Set {
             value: String,
         } = 1,
         /// Restores the default.
         Reset = 2,
-        /// Adds values, separated by commas, to a list. Those that it contains already change nothing.
+        /// Adds values, separated by commas, to a list. Those that it contains already change
+        /// nothing.
         Append {
             values: String,
         } = 3,

@@ -1,8 +1,9 @@
 //! The form in which the metadata stores a topic's settings.
 //!
-//! Most settings are stored as they were set. Two must not depend on the configuration of the broker that reads them, because
-//! they decide when a record is committed and who has it: `min.insync.replicas`, and `durability` if there are several
-//! replicas. Their names always hold the value in force, and a second entry says where that value comes from:
+//! Most settings are stored as they were set. Two must not depend on the configuration of the
+//! broker that reads them, because they decide when a record is committed and who has it:
+//! `min.insync.replicas`, and `durability` if there are several replicas. Their names always hold
+//! the value in force, and a second entry says where that value comes from:
 //!
 //! ```text
 //! min.insync.replicas          1        in force: at most the number of replicas
@@ -11,8 +12,8 @@
 //! durability:default           synced   the default when the topic was created, or when the setting was reset
 //! ```
 //!
-//! Before [`OPERATIONS_SINCE`] there is no second entry, and values are stored in normal form. A value then counts as set if
-//! it differs from the default.
+//! Before [`OPERATIONS_SINCE`] there is no second entry, and values are stored in normal form. A
+//! value then counts as set if it differs from the default.
 
 use thalweg_base::config::{AppliedDefaults, TopicConfig, TopicOverrides, TopicSources};
 
@@ -82,8 +83,9 @@ impl TopicSettings {
         self
     }
 
-    /// Fixes the defaults that a topic with `replicas` replicas must keep, unless it has them or sets them. A later change
-    /// of the broker's defaults then changes no topic without the checks of `topic alter`.
+    /// Fixes the defaults that a topic with `replicas` replicas must keep, unless it has them or
+    /// sets them. A later change of the broker's defaults then changes no topic without the checks
+    /// of `topic alter`.
     pub(super) fn keep_defaults(&mut self, replicas: usize) {
         let TopicSources { broker, kept, own, .. } = &mut self.sources;
         let minimum = broker.get(MIN_INSYNC_REPLICAS).cloned();
@@ -106,7 +108,8 @@ impl TopicSettings {
         self.sources.own.contains_key(MIN_INSYNC_REPLICAS)
     }
 
-    /// Whether `min.insync.replicas` is derived from the number of replicas: neither the topic nor the broker sets it.
+    /// Whether `min.insync.replicas` is derived from the number of replicas: neither the topic nor
+    /// the broker sets it.
     pub(super) fn derives_minimum(&self) -> bool {
         !self.sets_minimum() && !self.sources.broker.contains_key(MIN_INSYNC_REPLICAS)
     }
@@ -121,7 +124,8 @@ impl TopicSettings {
         }
     }
 
-    /// The entries for metadata of this `version`. The `min.insync.replicas` in force is at most `minimum_max`.
+    /// The entries for metadata of this `version`. The `min.insync.replicas` in force is at most
+    /// `minimum_max`.
     pub(super) fn to_stored(&self, minimum_max: usize, version: u16) -> Configs {
         let TopicSources { kept, own, .. } = &self.sources;
         let has_origins = version >= OPERATIONS_SINCE;
@@ -143,8 +147,8 @@ impl TopicSettings {
     }
 }
 
-/// Whether the topic has a `durability=replicated` from before [`OPERATIONS_SINCE`], which may have been set as
-/// `flush.messages`.
+/// Whether the topic has a `durability=replicated` from before [`OPERATIONS_SINCE`], which may have
+/// been set as `flush.messages`.
 pub(super) fn is_replicated_without_origin(topic: &Topic) -> bool {
     let has = |suffix: &str| topic.configs.contains_key(&format!("{DURABILITY}{suffix}"));
     topic.configs.get(DURABILITY).is_some_and(|it| it == "replicated") && !has(SET) && !has(DEFAULT)

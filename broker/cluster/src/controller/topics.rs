@@ -75,8 +75,9 @@ fn is_automatic(asked: &NewTopic) -> bool {
         && asked.configs.iter().all(|(name, _)| name != MIN_INSYNC_REPLICAS)
 }
 
-/// The replication factor that the request names, or the default. While brokers of the `join` list are still to register, the
-/// topic waits for those that it needs: it would begin with fewer replicas, and might keep them.
+/// The replication factor that the request names, or the default. While brokers of the `join` list
+/// are still to register, the topic waits for those that it needs: it would begin with fewer
+/// replicas, and might keep them.
 fn factor_of_new_topic(
     image: &Image,
     name: &TopicName,
@@ -95,8 +96,9 @@ fn factor_of_new_topic(
 }
 
 impl Image {
-    /// A topic whose name differs at most in dots and underscores, which Kafka's metrics do not tell apart. Extends only the
-    /// spellings with which some name begins, so the search does not visit all topics.
+    /// A topic whose name differs at most in dots and underscores, which Kafka's metrics do not
+    /// tell apart. Extends only the spellings with which some name begins, so the search does not
+    /// visit all topics.
     pub fn with_same_metric_name(&self, name: &TopicName) -> Option<&TopicName> {
         let first_from = |start: &str| self.topics.first_name_from(start);
         let mut words = name.as_str().split(['.', '_']);
@@ -115,7 +117,8 @@ impl Image {
 /// How a request changes the replication factor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FactorChange {
-    /// The partitions have their new replicas when the request returns, as clients of earlier releases expect.
+    /// The partitions have their new replicas when the request returns, as clients of earlier
+    /// releases expect.
     AtOnce,
     /// The request starts moves. Without a number, it makes the factor automatic.
     ByMoves,
@@ -180,9 +183,9 @@ pub(crate) fn delete(
     Ok((vec![TopicDeleted { topic: topic.id }.into()], topic.id))
 }
 
-/// Protects `__consumer_offsets`: it must keep its partition count, because groups are assigned to partitions by hash,
-/// it must stay compacted, because retention would delete offsets, and it must stay synced, because a lost decision would
-/// tear a transaction.
+/// Protects `__consumer_offsets`: it must keep its partition count, because groups are assigned to
+/// partitions by hash, it must stay compacted, because retention would delete offsets, and it must
+/// stay synced, because a lost decision would tear a transaction.
 fn check_internal(topic: &Topic, asked: &TopicChange) -> Result<(), Refusal> {
     let internal = |action| Refusal::Internal { name: topic.name.clone(), action };
     let has = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
@@ -246,8 +249,9 @@ fn grow(
     Ok(Some(PartitionsAdded { topic: topic.id, partitions }.into()))
 }
 
-/// Makes the replicas on fenced brokers eligible where the ISR of a new partition is too small to commit a record. Otherwise
-/// the loss of its first leader would leave the partition without a leader for good.
+/// Makes the replicas on fenced brokers eligible where the ISR of a new partition is too small to
+/// commit a record. Otherwise the loss of its first leader would leave the partition without a
+/// leader for good.
 fn with_eligible(mut partitions: Vec<Arc<Partition>>, configs: &Configs) -> Vec<Arc<Partition>> {
     let minimum = insync_replicas_min(configs);
     for partition in partitions.iter_mut().filter(|it| it.isr.len() < minimum) {

@@ -1,5 +1,5 @@
-//! The rules for replicas whose broker is stopping or sick, or whose directory is full or slow: they are in an ISR only
-//! while it has too few healthy members.
+//! The rules for replicas whose broker is stopping or sick, or whose directory is full or slow:
+//! they are in an ISR only while it has too few healthy members.
 
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 
@@ -9,8 +9,8 @@ use crate::metadata::image::{Image, Partition, Replica, Topic};
 use crate::metadata::record::{Record, SicknessChanged};
 use crate::metadata::sickness::Sickness;
 
-/// Whether the replica may join the ISR once it has caught up. A troubled replica may if the ISR needs it: otherwise one
-/// quarantine and one failure would stop all writes.
+/// Whether the replica may join the ISR once it has caught up. A troubled replica may if the ISR
+/// needs it: otherwise one quarantine and one failure would stop all writes.
 pub fn may_join_isr(
     image: &Image,
     topic: &Topic,
@@ -37,7 +37,8 @@ pub(super) fn shed_troubled(image: &Image, topic: &Topic, draft: &mut PartitionD
     }
 }
 
-/// Records why a broker is in quarantine. Its troubled directories have the effect, and are reported separately.
+/// Records why a broker is in quarantine. Its troubled directories have the effect, and are
+/// reported separately.
 pub(crate) fn report_sickness(
     image: &Image,
     broker: BrokerId,

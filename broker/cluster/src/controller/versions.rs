@@ -1,8 +1,10 @@
-//! Raises the metadata version, and refuses requests that need a higher version than the cluster has.
+//! Raises the metadata version, and refuses requests that need a higher version than the cluster
+//! has.
 //!
-//! The version never falls, and a broker that does not support it is refused. Up to [`QUORUM_SINCE`] it rises as soon as
-//! all brokers support that, as in earlier releases. A higher version needs a request, from an operator or from the
-//! [`UpgradeTimer`], so that the brokers can be downgraded for a while.
+//! The version never falls, and a broker that does not support it is refused. Up to
+//! [`QUORUM_SINCE`] it rises as soon as all brokers support that, as in earlier releases. A higher
+//! version needs a request, from an operator or from the [`UpgradeTimer`], so that the brokers can
+//! be downgraded for a while.
 //!
 //! # The path of an upgrade
 //!
@@ -31,8 +33,8 @@ use crate::metadata::record::{
     Record, SettingsChanged,
 };
 
-/// Raises the version, at most to [`QUORUM_SINCE`], when `broker` registers with support for versions up to `supported`.
-/// Version 1 stored neither a controller nor `min.insync.replicas`.
+/// Raises the version, at most to [`QUORUM_SINCE`], when `broker` registers with support for
+/// versions up to `supported`. Version 1 stored neither a controller nor `min.insync.replicas`.
 pub(super) fn raise_to_quorum(
     image: &Image,
     broker: BrokerId,
@@ -56,8 +58,8 @@ pub(super) fn raise_to_quorum(
     records
 }
 
-/// Refuses a request that needs a higher version than the cluster has. Up to [`QUORUM_SINCE`] the version is raised instead,
-/// if all brokers but `leaving` support it.
+/// Refuses a request that needs a higher version than the cluster has. Up to [`QUORUM_SINCE`] the
+/// version is raised instead, if all brokers but `leaving` support it.
 pub(super) fn require_version(
     plan: &mut Plan,
     needed: u16,
@@ -90,7 +92,8 @@ pub(crate) fn upgrade(image: &Image, version: u16, rules: &Rules) -> Result<Vec<
     Ok(plan.into_records())
 }
 
-/// Earlier versions did not record which factors and placements an operator had chosen, so an upgrade keeps all of them.
+/// Earlier versions did not record which factors and placements an operator had chosen, so an
+/// upgrade keeps all of them.
 fn keep_placement(image: &Image, rules: &Rules) -> Vec<Record> {
     let factors = image.topics().filter_map(|topic| {
         replicas::factor_record(topic, Factor::new(topic.replication_factor(), false))
@@ -99,9 +102,11 @@ fn keep_placement(image: &Image, rules: &Rules) -> Vec<Record> {
     factors.chain([SettingsChanged { edits }.into()]).collect()
 }
 
-/// Checks that all brokers run and support `version`. A broker that does not run may be in the middle of a downgrade.
+/// Checks that all brokers run and support `version`. A broker that does not run may be in the
+/// middle of a downgrade.
 ///
-/// The sender of the request checks this, too, because a controller of an earlier release cannot decode the request.
+/// The sender of the request checks this, too, because a controller of an earlier release cannot
+/// decode the request.
 pub fn check_upgrade(image: &Image, version: u16) -> Result<(), Refusal> {
     check_support(image, version, BrokerId::NONE)?;
     match image.brokers().find(|one| one.fenced || one.stopping) {
@@ -118,12 +123,14 @@ fn check_support(image: &Image, version: u16, leaving: BrokerId) -> Result<(), R
     }
 }
 
-/// Decides when the version is raised without an operator. Every broker has a timer, so that a change of the controller
-/// does not restart the delay. The timer is kept in memory only: a restart can only postpone the upgrade.
+/// Decides when the version is raised without an operator. Every broker has a timer, so that a
+/// change of the controller does not restart the delay. The timer is kept in memory only: a restart
+/// can only postpone the upgrade.
 #[derive(Debug)]
 pub struct UpgradeTimer {
     delay: Duration,
-    /// A version above the cluster's that all brokers support, and the time since which they have done so.
+    /// A version above the cluster's that all brokers support, and the time since which they have
+    /// done so.
     supported: Option<(u16, Monotonic)>,
 }
 
@@ -132,7 +139,8 @@ impl UpgradeTimer {
         Self { delay, supported: None }
     }
 
-    /// The version to which the cluster is to be raised now. Call this with each new image, and regularly.
+    /// The version to which the cluster is to be raised now. Call this with each new image, and
+    /// regularly.
     pub fn due(&mut self, image: &Image, now: Monotonic) -> Option<u16> {
         let supported = image.brokers().map(|one| one.metadata_version_max);
         let version = supported.fold(METADATA_VERSION, u16::min);

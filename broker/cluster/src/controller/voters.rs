@@ -1,6 +1,7 @@
 //! Chooses the voters: the brokers of which a majority stores each change of the metadata.
 //!
-//! Pure: the inputs are images and the time, the output is the next set of voters. Raft carries it out.
+//! Pure: the inputs are images and the time, the output is the next set of voters. Raft carries it
+//! out.
 //!
 //! | cluster | voters |
 //! |---|---|
@@ -9,10 +10,11 @@
 //! | at least seven live brokers | five |
 //! | an operator has chosen voters | these |
 //!
-//! A voter stays until its broker is removed, or a live broker can take its place and either the voter has been fenced for
-//! [`REPLACED_AFTER`] or the other broker spreads the voters better over racks. A draining broker gives up its vote as soon as
-//! the remaining brokers can do without it. A voter may restart without its disk and then needs a new Raft log, so the same set
-//! is returned again after each restart of a voter.
+//! A voter stays until its broker is removed, or a live broker can take its place and either the
+//! voter has been fenced for [`REPLACED_AFTER`] or the other broker spreads the voters better over
+//! racks. A draining broker gives up its vote as soon as the remaining brokers can do without it. A
+//! voter may restart without its disk and then needs a new Raft log, so the same set is returned
+//! again after each restart of a voter.
 //!
 //! Invariants: only live brokers become voters; more than half of a new set is live.
 
@@ -29,14 +31,15 @@ use super::versions::require_version;
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::record::{QUORUM_SINCE, Record, VotersChosen};
 
-/// The time after which a fenced voter is replaced. A restart or an upgrade is shorter. Until then, a cluster with three voters
-/// does not survive another failure.
+/// The time after which a fenced voter is replaced. A restart or an upgrade is shorter. Until then,
+/// a cluster with three voters does not survive another failure.
 pub(super) const REPLACED_AFTER: Duration = Duration::from_mins(5);
 
 /// More voters tolerate more failures, but each change of the metadata waits for more of them.
 const VOTERS_MAX: usize = 5;
 
-/// A longer gap between two images resets `fenced_since`: this broker was suspended, or not the controller.
+/// A longer gap between two images resets `fenced_since`: this broker was suspended, or not the
+/// controller.
 const OBSERVED_WITHIN: Duration = Duration::from_mins(2);
 
 /// The choice of voters, as the controller remembers it.
@@ -50,8 +53,9 @@ pub struct VoterSelection {
 }
 
 impl VoterSelection {
-    /// The brokers to make voters, in ascending order, or `None` if nothing is to be done. Call this with each new image and at
-    /// least once a minute. It returns the same set until that is [done](Self::done), also after an interrupted change.
+    /// The brokers to make voters, in ascending order, or `None` if nothing is to be done. Call
+    /// this with each new image and at least once a minute. It returns the same set until that is
+    /// [done](Self::done), also after an interrupted change.
     pub fn choose(&mut self, image: &Image, now: Monotonic) -> Option<Vec<BrokerId>> {
         self.observe(image, now);
         if image.metadata_version() < QUORUM_SINCE {
@@ -90,8 +94,9 @@ impl VoterSelection {
         }
     }
 
-    /// Chooses one broker after the other: the controller first, the voters to replace last. In between, the rack with the fewest
-    /// voters goes first, and within equal racks a broker that votes already.
+    /// Chooses one broker after the other: the controller first, the voters to replace last. In
+    /// between, the rack with the fewest voters goes first, and within equal racks a broker that
+    /// votes already.
     fn best(&self, image: &Image, current: &[BrokerId], now: Monotonic) -> Vec<BrokerId> {
         let is_voter = |broker: &Broker| current.contains(&broker.id);
         let is_lost = |broker: &Broker| {
@@ -158,7 +163,8 @@ const fn voter_count(live: usize) -> usize {
     }
 }
 
-/// The largest odd number up to `count`, and at least 1. One more voter would not tolerate more failures.
+/// The largest odd number up to `count`, and at least 1. One more voter would not tolerate more
+/// failures.
 const fn odd(count: usize) -> usize {
     count.saturating_sub(1) | 1
 }

@@ -1,15 +1,17 @@
-//! Turns the entries of a `join` list into brokers. A host name may stand for one broker with several addresses, or for several
-//! brokers, as the name of a headless service does.
+//! Turns the entries of a `join` list into brokers. A host name may stand for one broker with
+//! several addresses, or for several brokers, as the name of a headless service does.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use super::ListedBroker;
 
-/// An entry of the `join` list with the broker at each of its addresses, or the reason why it has no address.
+/// An entry of the `join` list with the broker at each of its addresses, or the reason why it has
+/// no address.
 pub type JoinEntry = (String, Result<Vec<(SocketAddr, ListedBroker)>, String>);
 
-/// The brokers that must all answer before a cluster is formed, each with an address that leads to no other broker.
+/// The brokers that must all answer before a cluster is formed, each with an address that leads to
+/// no other broker.
 pub fn listed_brokers(entries: Vec<JoinEntry>) -> Vec<(String, ListedBroker)> {
     let is_only_entry = entries.len() == 1;
     let mut listed = Vec::new();
@@ -39,8 +41,9 @@ pub fn broker_count(list: &[(String, ListedBroker)]) -> usize {
     answering(brokers()) + brokers().filter(|broker| is_absent(broker)).count()
 }
 
-/// Whether the addresses of a name at which nobody answers belong to brokers that answer elsewhere. That holds if the brokers
-/// listen on only one of IPv4 and IPv6, or if the list has a name for each broker.
+/// Whether the addresses of a name at which nobody answers belong to brokers that answer elsewhere.
+/// That holds if the brokers listen on only one of IPv4 and IPv6, or if the list has a name for
+/// each broker.
 fn has_unused_addresses(found: &[(SocketAddr, ListedBroker)], is_only_entry: bool) -> bool {
     let all_answer = |is_ipv4: bool| {
         let mut family = found.iter().filter(|(at, _)| at.is_ipv4() == is_ipv4).peekable();

@@ -12,8 +12,9 @@ use crate::metadata_error::MetadataError;
 use crate::peers::{ClusterCall, ClusterReply};
 
 impl MetadataHandle {
-    /// The state of the balancer. The response arrives once [`MetadataHandle::image`] includes all changes that the controller
-    /// had made by then. Below metadata version 4 there is no balancer, and the report is empty.
+    /// The state of the balancer. The response arrives once [`MetadataHandle::image`] includes all
+    /// changes that the controller had made by then. Below metadata version 4 there is no balancer,
+    /// and the report is empty.
     pub async fn describe_balance(
         &self,
         timeout: Duration,

@@ -11,7 +11,8 @@ use crate::request::{ControllerRequest, ControllerResponse};
 use crate::submission::Submission;
 
 impl MetadataHandle {
-    /// Sends a request to the controller. The response arrives once [`MetadataHandle::image`] includes the change.
+    /// Sends a request to the controller. The response arrives once [`MetadataHandle::image`]
+    /// includes the change.
     pub async fn submit(
         &self,
         request: ControllerRequest,

@@ -20,8 +20,9 @@ const GRANT_WAIT_MAX: Duration = Duration::from_secs(3);
 /// The number of users whose blocks are kept. With another user, all users begin new blocks.
 const USERS_MAX: usize = 10_000;
 
-/// A partition accepts any first sequence from ids below those whose state it has discarded, which a
-/// full table does after five idle minutes. So no new producer gets its id from a block that is as old.
+/// A partition accepts any first sequence from ids below those whose state it has discarded, which
+/// a full table does after five idle minutes. So no new producer gets its id from a block that is
+/// as old.
 const BLOCK_AGE_MAX: Duration = Duration::from_mins(4);
 
 /// The unused ids of a block, and the time of its reservation.

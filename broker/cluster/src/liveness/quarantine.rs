@@ -1,4 +1,5 @@
-//! Decides which running brokers are sick, and for how long they stay away from leaderships and ISRs.
+//! Decides which running brokers are sick, and for how long they stay away from leaderships and
+//! ISRs.
 //!
 //! | sign | sickness |
 //! |---|---|
@@ -9,8 +10,9 @@
 //!
 //! Quarantine outlasts the last sign. That time doubles with each relapse within an hour.
 //!
-//! Invariants: at most a third of the brokers, or one, are in quarantine. No broker counts as unreachable if most do. A
-//! broker without a present sign is released while others have failed, unless most brokers are in service.
+//! Invariants: at most a third of the brokers, or one, are in quarantine. No broker counts as
+//! unreachable if most do. A broker without a present sign is released while others have failed,
+//! unless most brokers are in service.
 //!
 //! A broker in quarantine leaves each ISR that has `min.insync.replicas` healthy members without
 //! it, and joins an ISR that has too few. A disk that nothing writes to shows no sign until the
@@ -29,11 +31,12 @@ use crate::usage::Usage;
 /// The number of failed probes in a row after which a broker is unreachable.
 const FAILED_PROBES_MAX: u32 = 3;
 
-/// The number of brokers, and of reports in a row from each, that make a broker unreachable. A single broker may have a
-/// fault of its own.
+/// The number of brokers, and of reports in a row from each, that make a broker unreachable. A
+/// single broker may have a fault of its own.
 const COMPLAINTS_MAX: usize = 2;
 
-/// Trouble with directories that begins on two brokers within this time has a common cause, such as shared storage.
+/// Trouble with directories that begins on two brokers within this time has a common cause, such as
+/// shared storage.
 const COMMON_WITHIN: Duration = Duration::from_secs(5);
 
 /// Faster syncs are never slow, whatever the other disks do.
@@ -77,7 +80,8 @@ struct History {
     /// Whether an outage has followed another since the last decision.
     has_flapped: bool,
     failed_probes: u32,
-    /// For each other broker, the number of its reports in a row that name this broker as unreachable.
+    /// For each other broker, the number of its reports in a row that name this broker as
+    /// unreachable.
     complaints: BTreeMap<BrokerId, usize>,
     /// Its median sync, and the time of that report.
     syncs: Option<(Duration, Duration)>,
@@ -101,7 +105,8 @@ impl Quarantine {
         Self { duration, histories: BTreeMap::new() }
     }
 
-    /// Counts the outages of brokers. `has_trouble`: the broker itself reports an unusable, full or hanging directory.
+    /// Counts the outages of brokers. `has_trouble`: the broker itself reports an unusable, full or
+    /// hanging directory.
     pub(super) fn follow(
         &mut self,
         image: &Image,
@@ -122,7 +127,8 @@ impl Quarantine {
         }
     }
 
-    /// Counts trouble with directories as an outage when it ends, because only then is it known whether others shared it.
+    /// Counts trouble with directories as an outage when it ends, because only then is it known
+    /// whether others shared it.
     fn follow_trouble(&mut self, broker: BrokerId, has_trouble: bool, now: Duration) {
         let Some(history) = self.histories.get_mut(&broker) else { return };
         let had_trouble = std::mem::replace(&mut history.has_trouble, has_trouble);

@@ -1,5 +1,5 @@
-//! Tests sessions and verdicts with tables, then with random histories against a model that knows which brokers are
-//! alive.
+//! Tests sessions and verdicts with tables, then with random histories against a model that knows
+//! which brokers are alive.
 
 mod health;
 mod loss;

@@ -1,7 +1,7 @@
 //! A file to which entries are appended, each synced before the next one is written.
 //!
-//! Invariants: the bytes before the end are durable; after a failed sync, or a failed write on a disk with space, the content
-//! is unknown and the owner writes nothing more.
+//! Invariants: the bytes before the end are durable; after a failed sync, or a failed write on a
+//! disk with space, the content is unknown and the owner writes nothing more.
 
 use std::io;
 use std::ops::Range;
@@ -14,8 +14,8 @@ use thalweg_storage::fs::File;
 use super::log_folder::{io, is_full};
 use super::metadata_log::MetadataLogError;
 
-/// The minimum size of the blocks that are held in reserve after the end, so that a topic can still be deleted when the disk
-/// is full.
+/// The minimum size of the blocks that are held in reserve after the end, so that a topic can still
+/// be deleted when the disk is full.
 const RESERVE_BYTES: u64 = 64 * 1024;
 
 #[derive(Debug)]
@@ -34,8 +34,8 @@ impl AppendedFile {
         Self { file, path, end, reserved: 0 }
     }
 
-    /// Continues a file after a restart. `bytes` is its content, and `last` the position of the last entry; the bytes after it
-    /// are a torn write.
+    /// Continues a file after a restart. `bytes` is its content, and `last` the position of the
+    /// last entry; the bytes after it are a torn write.
     pub(crate) fn recover(
         file: Arc<dyn File>,
         path: PathBuf,
@@ -48,8 +48,9 @@ impl AppendedFile {
             tracing::warn!(file = %path.display(), at = end, torn, "removed an incomplete entry at the end of the file");
             io(&path, "truncate", file.set_length(end))?;
         }
-        // A sync may have failed before the restart. The pages of the last entry then look clean but were never
-        // written. Write them again before relying on them; all earlier entries were synced.
+        // A sync may have failed before the restart. The pages of the last entry then look clean
+        // but were never written. Write them again before relying on them; all earlier entries were
+        // synced.
         if let Some(last) = bytes.get(last) {
             io(&path, "write the last entry of", file.write_at(start, &[last]))?;
         }
@@ -66,8 +67,8 @@ impl AppendedFile {
         self.end
     }
 
-    /// Writes the bytes of one entry and syncs them. After [`MetadataLogError::Full`] the file is unchanged, and the caller
-    /// may try again. Every other error is final.
+    /// Writes the bytes of one entry and syncs them. After [`MetadataLogError::Full`] the file is
+    /// unchanged, and the caller may try again. Every other error is final.
     pub(crate) fn append(&mut self, entry: &Bytes) -> Result<(), MetadataLogError> {
         let end = self.end + position(entry.len());
         self.reserve(end, entry.len())?;
@@ -96,7 +97,8 @@ impl AppendedFile {
                     return Ok(());
                 }
                 Err(error) if is_full(&error) => {}
-                // Some file systems do not support preallocation. The write itself then reports a full disk.
+                // Some file systems do not support preallocation. The write itself then reports a
+                // full disk.
                 Err(_) => return Ok(()),
             }
         }
@@ -104,7 +106,8 @@ impl AppendedFile {
         Err(MetadataLogError::Full { path: self.path.clone(), bytes, source })
     }
 
-    /// Handles a failed write. On a full disk the file remains usable if the partial write can be truncated.
+    /// Handles a failed write. On a full disk the file remains usable if the partial write can be
+    /// truncated.
     fn write_failed(&mut self, source: io::Error, bytes: usize) -> MetadataLogError {
         let path = self.path.clone();
         if is_full(&source) && self.file.set_length(self.end).is_ok() {

@@ -1,14 +1,17 @@
-//! The metadata log in files, for the controller and for copies: a snapshot and a log file in one folder.
+//! The metadata log in files, for the controller and for copies: a snapshot and a log file in one
+//! folder.
 //!
 //! ```text
 //!     metadata/00000000000000000412.snapshot    the image as of entry 412
 //!     metadata/00000000000000000412.log         entries 413, 414, … each synced before the next is written
 //! ```
-//! A new folder starts with `00000000000000000000.log` only. Once the log is large, the next pair is written under
-//! temporary names, synced and renamed, and the folder is synced; only then the old pair is removed.
+//! A new folder starts with `00000000000000000000.log` only. Once the log is large, the next pair
+//! is written under temporary names, synced and renamed, and the folder is synced; only then the
+//! old pair is removed.
 //!
-//! Invariants: an entry is acknowledged only after its sync; an entry is written only after the previous one was
-//! synced; after a failed write or sync nothing more is written, because the content on disk is unknown.
+//! Invariants: an entry is acknowledged only after its sync; an entry is written only after the
+//! previous one was synced; after a failed write or sync nothing more is written, because the
+//! content on disk is unknown.
 
 mod observer;
 mod opening;
@@ -43,7 +46,8 @@ pub struct FileMetadataLogOptions {
     pub snapshot_log_bytes: u64,
 }
 
-/// The metadata log in files. Used by one thread of one process; the lock of the log directory ensures this.
+/// The metadata log in files. Used by one thread of one process; the lock of the log directory
+/// ensures this.
 pub struct FileMetadataLog {
     files: Arc<dyn FileSystem>,
     options: FileMetadataLogOptions,
@@ -65,14 +69,16 @@ pub struct FileMetadataLog {
 }
 
 impl FileMetadataLog {
-    /// Counts the entries that were skipped because they did not fit, those included that were found when opening the log.
+    /// Counts the entries that were skipped because they did not fit, those included that were
+    /// found when opening the log.
     pub fn count_misfits(&mut self, counter: Counter) {
         counter.increment(self.misfits);
         self.misfit_counter = counter;
     }
 
-    /// Writes and syncs the next entry, which leads to `image`. Each entry needs its own sync, because recovery treats
-    /// an invalid entry before a valid one as damage, not as the result of a crash.
+    /// Writes and syncs the next entry, which leads to `image`. Each entry needs its own sync,
+    /// because recovery treats an invalid entry before a valid one as damage, not as the result of
+    /// a crash.
     fn commit(&mut self, entry: &Entry, image: Image) -> Result<(), MetadataLogError> {
         self.append(&entry.stored(self.format))?;
         self.recent.push(entry);
@@ -91,8 +97,8 @@ impl FileMetadataLog {
         self.recent.last_time()
     }
 
-    /// Replaces all metadata, in one step, with the image to which `records` lead from the empty image. Index and term do not
-    /// fall, but no copy of the former log can follow this log.
+    /// Replaces all metadata, in one step, with the image to which `records` lead from the empty
+    /// image. Index and term do not fall, but no copy of the former log can follow this log.
     pub fn start_over(&mut self, records: &[Record]) -> Result<(), MetadataLogError> {
         self.check_alive()?;
         let (index, term) = (self.image.index().next(), self.image.term());
@@ -194,8 +200,8 @@ impl FileMetadataLog {
         }
     }
 
-    /// Removes all files that do not belong to the pair `base`. Files that cannot be removed are left for the next
-    /// attempt.
+    /// Removes all files that do not belong to the pair `base`. Files that cannot be removed are
+    /// left for the next attempt.
     fn remove_others(&self, base: MetadataIndex) {
         if let Err(error) =
             log_folder::remove_others(self.files.as_ref(), &self.options.folder, base)

@@ -1,8 +1,10 @@
-//! The frames of which the metadata log and the log of a voter consist: numbered bytes with a checksum.
+//! The frames of which the metadata log and the log of a voter consist: numbered bytes with a
+//! checksum.
 //!
-//! Pure. Distinguishes a torn tail from damage: a frame is written only after the previous one was synced. Invalid
-//! bytes before a valid later frame were therefore synced once, and are damage. Invalid bytes at the very end are a
-//! write that a crash interrupted and that was never acknowledged.
+//! Pure. Distinguishes a torn tail from damage: a frame is written only after the previous one was
+//! synced. Invalid bytes before a valid later frame were therefore synced once, and are damage.
+//! Invalid bytes at the very end are a write that a crash interrupted and that was never
+//! acknowledged.
 
 use std::ops::RangeInclusive;
 
@@ -11,13 +13,15 @@ use thalweg_protocol::codec::{Reader, Writer};
 
 use super::stored_error::StoredError;
 
-/// The bytes before the first frame of the metadata log: magic, format, two zero bytes, base index, CRC-32 of all these.
+/// The bytes before the first frame of the metadata log: magic, format, two zero bytes, base index,
+/// CRC-32 of all these.
 pub(crate) const LOG_HEAD_BYTES: usize = 24;
 
 /// Length and CRC-32, before the body of every frame.
 pub(crate) const FRAME_HEAD_BYTES: usize = 8;
 
-/// The minimum size of a body: its number, and some content. Zeros at the end of a file are thus no frames.
+/// The minimum size of a body: its number, and some content. Zeros at the end of a file are thus no
+/// frames.
 const BODY_BYTES_MIN: usize = 16;
 
 /// Adds length and CRC-32 before a body, which starts with the frame's number.
@@ -48,8 +52,9 @@ pub(crate) fn read_frame(bytes: &Bytes, start: usize) -> Option<(usize, Bytes)> 
     right.then(|| (start + FRAME_HEAD_BYTES + length, bytes.slice_ref(body)))
 }
 
-/// Returns an error if a valid frame follows the invalid one at `start`, which should have the number `bad`. The length of
-/// the invalid one may be damaged, so the search tries every later byte as the start of a frame. `what` names a frame.
+/// Returns an error if a valid frame follows the invalid one at `start`, which should have the
+/// number `bad`. The length of the invalid one may be damaged, so the search tries every later byte
+/// as the start of a frame. `what` names a frame.
 pub(crate) fn refuse_damage(
     bytes: &Bytes,
     start: usize,
@@ -57,7 +62,8 @@ pub(crate) fn refuse_damage(
     what: &'static str,
 ) -> Result<(), StoredError> {
     for position in start + 1..bytes.len() {
-        // The number of a later frame can only be slightly higher. Compute the checksum only for such a number.
+        // The number of a later frame can only be slightly higher. Compute the checksum only for
+        // such a number.
         let body = position + FRAME_HEAD_BYTES;
         let number = bytes.get(body..).and_then(|rest| rest.first_chunk::<8>());
         let Some(number) = number.map(|number| u64::from_be_bytes(*number)) else {
@@ -86,8 +92,8 @@ pub(crate) fn with_checksum(writer: Writer) -> Bytes {
     whole.into_bytes()
 }
 
-/// Checks the magic bytes, the format and the CRC-32 at the end. Returns the format and the content between the format and
-/// the CRC-32.
+/// Checks the magic bytes, the format and the CRC-32 at the end. Returns the format and the content
+/// between the format and the CRC-32.
 pub(crate) fn checked(
     bytes: &Bytes,
     magic: [u8; 8],

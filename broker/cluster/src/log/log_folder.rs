@@ -1,4 +1,5 @@
-//! The files in the metadata folder: which pair is valid after a crash, and how new files get in place.
+//! The files in the metadata folder: which pair is valid after a crash, and how new files get in
+//! place.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -57,7 +58,8 @@ pub(crate) fn temporary_path(folder: &Path, base: MetadataIndex, extension: Exte
     folder.join(format!("{:0DIGITS$}.{}.{TEMPORARY}", base.get(), extension.text()))
 }
 
-/// The base and extension in a file's name, or `None` for other files and for those that are not in place.
+/// The base and extension in a file's name, or `None` for other files and for those that are not in
+/// place.
 pub(crate) fn parse(path: &Path) -> Option<(MetadataIndex, Extension)> {
     let (digits, extension) = path.file_name()?.to_str()?.split_once('.')?;
     if digits.len() != DIGITS || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -69,8 +71,8 @@ pub(crate) fn parse(path: &Path) -> Option<(MetadataIndex, Extension)> {
     Some((base, extension))
 }
 
-/// Chooses the valid pair. A crash while the next pair N replaces M can leave these states, because renames may reach
-/// the disk in any order:
+/// Chooses the valid pair. A crash while the next pair N replaces M can leave these states, because
+/// renames may reach the disk in any order:
 ///
 /// | found | decision |
 /// |---|---|
@@ -96,8 +98,8 @@ pub(crate) fn find(files: &dyn FileSystem, folder: &Path) -> Result<Found, Metad
     for later in logs.range(base.next()..) {
         refuse_orphan(files, folder, *later)?;
     }
-    // Without a snapshot, the log with base 0 must exist. A snapshot or a log with a higher base proves that it
-    // existed.
+    // Without a snapshot, the log with base 0 must exist. A snapshot or a log with a higher base
+    // proves that it existed.
     let older = logs.range(..base).next();
     let because = match snapshot {
         Some(base) if older.is_none() => Some(path(folder, base, Extension::Snapshot)),
@@ -150,7 +152,8 @@ pub(crate) fn make(files: &dyn FileSystem, folder: &Path) -> Result<(), Metadata
     if !files.exists(folder) {
         io(folder, "create the folder", files.create_folder(folder))?;
     }
-    // Sync even if the folder existed: a process that was killed may have left the name only in the cache.
+    // Sync even if the folder existed: a process that was killed may have left the name only in the
+    // cache.
     match folder.parent() {
         Some(parent) => io(parent, "sync the names in", files.sync_folder(parent)),
         None => Ok(()),

@@ -1,4 +1,5 @@
-//! The interface of the metadata log: propose, subscribe, take snapshots, and copy it to other brokers.
+//! The interface of the metadata log: propose, subscribe, take snapshots, and copy it to other
+//! brokers.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,8 +23,8 @@ pub type Subscriber = Box<dyn FnMut(Arc<Image>) + Send>;
 /// Records to append as one entry.
 #[derive(Clone, Copy, Debug)]
 pub struct Proposal<'a> {
-    /// [`Image::changed`] of the image on which they were planned. If another change was committed since, all brokers
-    /// skip the entry.
+    /// [`Image::changed`] of the image on which they were planned. If another change was committed
+    /// since, all brokers skip the entry.
     pub planned_on: MetadataIndex,
     /// The current time, for people.
     pub time: TimestampMs,
@@ -64,7 +65,8 @@ variants! {
             total: u64,
             piece: Bytes,
         } = 2,
-        /// The position does not exist in this log: the histories differ. The observer stops and reports it.
+        /// The position does not exist in this log: the histories differ. The observer stops and
+        /// reports it.
         Unknown {
             /// The last entry of this log.
             last: EntryId,
@@ -84,22 +86,23 @@ pub trait MetadataLog: Send + 'static {
 
     fn last(&self) -> EntryId;
 
-    /// Appends the records as one entry, atomically. Returns its index once the entry is committed (durable here, or on
-    /// a majority) and the subscriber has received its image.
+    /// Appends the records as one entry, atomically. Returns its index once the entry is committed
+    /// (durable here, or on a majority) and the subscriber has received its image.
     ///
-    /// Returns [`MetadataLogError::Superseded`] and changes nothing if another change was committed since the records
-    /// were planned. After an [`MetadataLogError::is_final`] error, every later proposal fails too.
+    /// Returns [`MetadataLogError::Superseded`] and changes nothing if another change was committed
+    /// since the records were planned. After an [`MetadataLogError::is_final`] error, every later
+    /// proposal fails too.
     fn propose(&mut self, proposal: Proposal<'_>) -> Result<MetadataIndex, MetadataLogError>;
 
-    /// Ensures that no other broker has changed the cluster since `planned_on`, so that a response which changes nothing is
-    /// current. Returns the same errors as [`propose`](Self::propose).
+    /// Ensures that no other broker has changed the cluster since `planned_on`, so that a response
+    /// which changes nothing is current. Returns the same errors as [`propose`](Self::propose).
     fn confirm(&mut self, planned_on: MetadataIndex) -> Result<(), MetadataLogError> {
         let is_current = self.image().changed() == planned_on;
         if is_current { Ok(()) } else { Err(MetadataLogError::Superseded) }
     }
 
-    /// Returns the data that an observer at `position` lacks, at most `bytes_max` bytes: committed entries, or parts of
-    /// a snapshot if the entries are too many or no longer in memory.
+    /// Returns the data that an observer at `position` lacks, at most `bytes_max` bytes: committed
+    /// entries, or parts of a snapshot if the entries are too many or no longer in memory.
     fn read_after(&mut self, position: MetadataPosition, bytes_max: usize) -> MetadataPart;
 
     /// The progress of this log as a copy of the controller's.
@@ -146,8 +149,8 @@ pub enum MetadataLogError {
         position: u64,
         reason: String,
     },
-    /// The log of a voter is damaged. Nothing was changed. An older copy of it must not be used, because the voter could then
-    /// vote twice.
+    /// The log of a voter is damaged. Nothing was changed. An older copy of it must not be used,
+    /// because the voter could then vote twice.
     #[error(
         "{}: damaged at byte {position}: {reason}; nothing was changed: if a majority of the other voters runs, remove the folder {} and start the broker again, which then becomes a new voter",
         path.display(),
@@ -182,7 +185,8 @@ pub enum MetadataLogError {
     /// An entry contains a record that this release cannot decode. Nothing was changed.
     #[error("{}: entry {index}: {source}", path.display())]
     Record { path: PathBuf, index: MetadataIndex, source: RecordError },
-    /// A proposed entry does not fit the image, or a later release wrote a committed one. Nothing was changed.
+    /// A proposed entry does not fit the image, or a later release wrote a committed one. Nothing
+    /// was changed.
     #[error("metadata entry {index}: {source}")]
     Replay { index: MetadataIndex, source: ReplayError },
     /// The controller's log and this copy have different histories. Nothing was changed.
@@ -199,7 +203,8 @@ pub enum MetadataLogError {
     /// The data from the controller does not continue this log. Nothing was changed.
     #[error("metadata from the controller was refused: {reason}")]
     Foreign { reason: String },
-    /// Another entry has changed the cluster since the records were planned. Nothing was changed; plan again.
+    /// Another entry has changed the cluster since the records were planned. Nothing was changed;
+    /// plan again.
     #[error("the metadata has changed since the records were planned")]
     Superseded,
     /// Another broker leads the voters. Nothing was changed.
@@ -225,7 +230,8 @@ pub(crate) const REPUBLISH: &str = "Without a copy and without other brokers, st
 
 /// How a broker goes on without a copy of the file at `path`, which is damaged from `position` on.
 fn without_copy(path: &Path, position: u64) -> String {
-    // Damage in a snapshot or in the head of a log has position 0. The first log needs its first entry, too.
+    // Damage in a snapshot or in the head of a log has position 0. The first log needs its first
+    // entry, too.
     let is_first_log = path.file_stem().is_some_and(|base| base == "00000000000000000000");
     let unusable_max = if is_first_log { LOG_HEAD_BYTES as u64 } else { 0 };
     let Some(data_dir) = path.ancestors().nth(2).filter(|_| position > unusable_max) else {

@@ -1,8 +1,8 @@
-//! Copies the controller's metadata log to another broker: decides which part to fetch next and how to handle the
-//! response.
+//! Copies the controller's metadata log to another broker: decides which part to fetch next and how
+//! to handle the response.
 //!
-//! Pure. The copy itself is a [`MetadataLog`](crate::MetadataLog), which stores entries and snapshots and never returns
-//! to a lower index.
+//! Pure. The copy itself is a [`MetadataLog`](crate::MetadataLog), which stores entries and
+//! snapshots and never returns to a lower index.
 
 use std::time::Duration;
 
@@ -47,8 +47,8 @@ impl Observer {
         Self { position, failures: 0, problem: None }
     }
 
-    /// The next request to the controller, which delays its response by up to `wait_max` if there is nothing new; and
-    /// the timeout for the response.
+    /// The next request to the controller, which delays its response by up to `wait_max` if there
+    /// is nothing new; and the timeout for the response.
     pub fn fetch(&self, wait_max: Duration) -> (ClusterCall, Duration) {
         let (position, bytes_max) = (self.position, BYTES_MAX);
         let call = ClusterCall::FetchMetadata { position, wait_max, bytes_max };

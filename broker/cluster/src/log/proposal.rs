@@ -6,8 +6,8 @@ use crate::metadata::entry_id::Term;
 use crate::metadata::image::Image;
 
 impl Proposal<'_> {
-    /// The entry that follows `image`, and the next image. Brokers skip entries that do not fit, so such a proposal is refused
-    /// before it is written.
+    /// The entry that follows `image`, and the next image. Brokers skip entries that do not fit, so
+    /// such a proposal is refused before it is written.
     pub(crate) fn plan(
         &self,
         image: &Image,

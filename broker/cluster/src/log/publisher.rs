@@ -26,9 +26,10 @@ impl Publisher {
         }
     }
 
-    /// Adds a watcher after the existing ones. `name` identifies it in logs. It is called for every image after the
-    /// initial one, on the metadata thread: it must return quickly, and must not wait for a response of the metadata
-    /// handle, because the same thread would have to send it (deadlock).
+    /// Adds a watcher after the existing ones. `name` identifies it in logs. It is called for every
+    /// image after the initial one, on the metadata thread: it must return quickly, and must not
+    /// wait for a response of the metadata handle, because the same thread would have to send it
+    /// (deadlock).
     #[must_use]
     pub fn watched_by(
         mut self,

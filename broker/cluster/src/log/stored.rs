@@ -1,4 +1,5 @@
-//! The encoding of the metadata's files: heads, entries, snapshots, and the end of a log's valid bytes. Pure.
+//! The encoding of the metadata's files: heads, entries, snapshots, and the end of a log's valid
+//! bytes. Pure.
 
 use std::ops::Range;
 
@@ -20,8 +21,8 @@ use crate::metadata::record::{RECORD_BYTES_MIN, Record};
 use crate::metadata::record_error::RecordError;
 use crate::metadata::replay_error::ReplayError;
 
-/// The format in which this release creates both files. Format 1 is still read, and a log file in format 1 is continued
-/// in it: its entries have no time, and each was planned on the previous one.
+/// The format in which this release creates both files. Format 1 is still read, and a log file in
+/// format 1 is continued in it: its entries have no time, and each was planned on the previous one.
 pub(crate) const FORMAT: u16 = 2;
 
 /// The format without times.
@@ -58,7 +59,8 @@ pub(crate) enum Effect {
     Changed,
     /// It was skipped, because another entry had changed the cluster since it was planned.
     Superseded,
-    /// It was skipped, because a record does not fit the image. The controller that proposed it has a bug.
+    /// It was skipped, because a record does not fit the image. The controller that proposed it has
+    /// a bug.
     Misfit(ReplayError),
 }
 
@@ -68,8 +70,8 @@ pub(crate) struct LogContent {
     pub(crate) format: u16,
     /// The entries, without gaps, starting after the base index.
     pub(crate) entries: Vec<Entry>,
-    /// The position of the last entry; an empty range at the end of the head if there is none. The bytes after it are a
-    /// torn tail.
+    /// The position of the last entry; an empty range at the end of the head if there is none. The
+    /// bytes after it are a torn tail.
     pub(crate) last: Range<usize>,
 }
 
@@ -90,8 +92,8 @@ pub(crate) fn encode_log_head(base: MetadataIndex) -> Bytes {
     with_checksum(writer)
 }
 
-/// Encodes the content of an entry after its index and term, with records in the versions that they need after an image of
-/// `version`.
+/// Encodes the content of an entry after its index and term, with records in the versions that they
+/// need after an image of `version`.
 pub(crate) fn encode_change(version: u16, proposal: &Proposal<'_>) -> Bytes {
     let mut change = Writer::new();
     proposal.time.encode(&mut change);
@@ -141,8 +143,9 @@ impl Entry {
         }
     }
 
-    /// Applies the entry and returns the next image. All brokers skip an entry that was planned on another image or does not
-    /// fit. Returns an error only if this broker cannot decide that, because a later release wrote the entry.
+    /// Applies the entry and returns the next image. All brokers skip an entry that was planned on
+    /// another image or does not fit. Returns an error only if this broker cannot decide that,
+    /// because a later release wrote the entry.
     pub(crate) fn apply(&self, image: &Image) -> Result<(Image, Effect), ReplayError> {
         let with = |records| image.with_entry(self.id.index, self.id.term, records);
         let mut is_current = self.planned_on == image.changed();
@@ -253,7 +256,8 @@ pub(crate) fn decode_log(bytes: &Bytes, base: MetadataIndex) -> Result<LogConten
     Ok(content)
 }
 
-/// Converts an entry of format 1 to the newest format. It has no time, and was planned on the state before it.
+/// Converts an entry of format 1 to the newest format. It has no time, and was planned on the state
+/// before it.
 fn renew(body: &Bytes, changed: MetadataIndex) -> Bytes {
     let mut new = Writer::with_capacity(body.len() + ENTRY_PLAN_BYTES);
     new.put(&body.slice(..ENTRY_PLACE_BYTES));

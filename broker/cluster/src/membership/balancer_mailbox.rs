@@ -1,4 +1,5 @@
-//! Passes usage reports from the calls of other brokers to the balancer's task, and the balancer's state back to them.
+//! Passes usage reports from the calls of other brokers to the balancer's task, and the balancer's
+//! state back to them.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -14,7 +15,8 @@ use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::image::Image;
 use crate::usage::Usage;
 
-/// The time for the balancer to look at the newest image. After it, a caller gets the state for an earlier image.
+/// The time for the balancer to look at the newest image. After it, a caller gets the state for an
+/// earlier image.
 const ROUND_AWAITED: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]

@@ -1,4 +1,5 @@
-//! Runs the balancer on the controller: feeds it images and usage reports, submits its requests, and shows its state.
+//! Runs the balancer on the controller: feeds it images and usage reports, submits its requests,
+//! and shows its state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use crate::request::ControllerRequest;
 /// The longest time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The shortest pause after a round that has looked at partitions, so that the next one covers several changes.
+/// The shortest pause after a round that has looked at partitions, so that the next one covers
+/// several changes.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 
 /// A longer round is followed by a pause of this many times its duration.
@@ -92,7 +94,8 @@ async fn run_term(service: &ControllerService, mut balancer: Balancer, metrics: 
     }
 }
 
-/// A request that fails is planned again. Single partitions are refused whenever they have changed since the round.
+/// A request that fails is planned again. Single partitions are refused whenever they have changed
+/// since the round.
 async fn submit(service: &ControllerService, request: ControllerRequest) {
     if let ControllerRequest::RebuildInPlace { broker, partitions } = &request {
         let partitions = partitions.len();

@@ -1,4 +1,5 @@
-//! Checks the cluster for an operator: finds out what the metadata does not show yet, and has `check` decide.
+//! Checks the cluster for an operator: finds out what the metadata does not show yet, and has
+//! `check` decide.
 //!
 //! # The path of a check before a stop
 //!
@@ -57,14 +58,16 @@ impl ClusterChecker {
         Self { service, heartbeats, running: Semaphore::const_new(CHECKS_MAX) }
     }
 
-    /// Sets the source of the problems that only this broker knows of. Until then, it does not answer the checks of others.
+    /// Sets the source of the problems that only this broker knows of. Until then, it does not
+    /// answer the checks of others.
     pub fn answer_with(&self, find: impl Fn() -> Option<Vec<OwnProblem>> + Send + Sync + 'static) {
         let is_first = self.service.find_problems.set(Box::new(find)).is_ok();
         assert!(is_first, "a broker has one source of its problems");
     }
 
-    /// Checks that `stop` may be stopped, or without a broker, that nothing is wrong at all. Asks each broker that the check
-    /// relies on, because the metadata shows a failure only seconds later.
+    /// Checks that `stop` may be stopped, or without a broker, that nothing is wrong at all. Asks
+    /// each broker that the check relies on, because the metadata shows a failure only seconds
+    /// later.
     pub async fn check(&self, stop: Option<BrokerId>, shows: Shows<'_>) -> CheckResult {
         let _running = self.running.acquire().await;
         let is_relied_on = |broker: &&Arc<Broker>| Some(broker.id) != stop && is_well(broker);
@@ -101,8 +104,8 @@ impl ClusterChecker {
         check(&self.service.image(), &contact, Some(stop), &|_| true)
     }
 
-    /// The current metadata, and the last entry that each broker has applied since, unless it is fenced or does not answer.
-    /// `None` if no controller confirms the metadata.
+    /// The current metadata, and the last entry that each broker has applied since, unless it is
+    /// fenced or does not answer. `None` if no controller confirms the metadata.
     pub async fn applied_entries(&self) -> Option<(Arc<Image>, BTreeMap<BrokerId, MetadataIndex>)> {
         let _running = self.running.acquire().await;
         tokio::time::timeout(ANSWER_MAX, self.heartbeats.current()).await.ok()?;
@@ -133,7 +136,8 @@ impl ClusterChecker {
         }
         let voter = async {
             image.voters().of(broker.id)?;
-            // A voter that has its log only names it. The controller asks the same after each start of a voter.
+            // A voter that has its log only names it. The controller asks the same after each start
+            // of a voter.
             let prepared = self.service.prepare_voter(broker.id);
             tokio::time::timeout(ANSWER_MAX, prepared).await.ok()?.ok()
         };
@@ -160,8 +164,8 @@ impl ClusterChecker {
     }
 }
 
-/// Whether every vote that the metadata lists for the broker is the one that it has. While a lost vote is being replaced,
-/// the metadata lists both.
+/// Whether every vote that the metadata lists for the broker is the one that it has. While a lost
+/// vote is being replaced, the metadata lists both.
 fn has_its_votes(image: &Image, broker: &Broker, answer: &Answer) -> bool {
     let mut listed = image.voters().all().into_iter().filter(|it| it.broker == broker.id);
     listed.all(|voter| Some(voter) == answer.voter)

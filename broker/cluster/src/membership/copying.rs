@@ -20,8 +20,8 @@ const REVIEW_INTERVAL: Duration = Duration::from_millis(500);
 /// The time in which the disk must store one part.
 const STORE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Copies the controller's metadata until `stop`, while `is_observer` is true. Returns an error if this copy
-/// cannot continue, because its history differs or its disk has failed.
+/// Copies the controller's metadata until `stop`, while `is_observer` is true. Returns an error if
+/// this copy cannot continue, because its history differs or its disk has failed.
 pub async fn copy_metadata(
     metadata: &MetadataHandle,
     controller: &dyn ControllerLink,

@@ -1,4 +1,5 @@
-//! Notes since when brokers are fenced. The metadata contains no times, so each broker measures them for itself.
+//! Notes since when brokers are fenced. The metadata contains no times, so each broker measures
+//! them for itself.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -11,7 +12,8 @@ use tokio::sync::watch;
 
 use crate::metadata::image::Image;
 
-/// For each fenced broker, when this broker learned of that; `None` if it was before this broker's start.
+/// For each fenced broker, when this broker learned of that; `None` if it was before this broker's
+/// start.
 type FencedSince = BTreeMap<BrokerId, Option<Monotonic>>;
 
 /// The times for which brokers have been fenced.
@@ -36,7 +38,8 @@ impl Downtimes {
         }
     }
 
-    /// The time for which the broker has been fenced; `None` if it is not, or if that time is not known.
+    /// The time for which the broker has been fenced; `None` if it is not, or if that time is not
+    /// known.
     pub fn of(&self, broker: BrokerId, now: Monotonic) -> Option<Duration> {
         self.fenced_since.locked().get(&broker).copied().flatten().map(|since| now.since(since))
     }

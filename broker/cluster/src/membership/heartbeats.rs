@@ -19,8 +19,8 @@ use crate::liveness::HEARTBEAT_INTERVAL;
 use crate::metadata::entry_id::MetadataIndex;
 use crate::peers::{ClusterCall, ClusterReply, ControllerLink, Heartbeat};
 
-/// The timeout of a heartbeat. Its response needs two round trips, and may wait for a change to be committed. A connection
-/// to a silent controller ends sooner.
+/// The timeout of a heartbeat. Its response needs two round trips, and may wait for a change to be
+/// committed. A connection to a silent controller ends sooner.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Unusable directories, and those that are full or slow.
@@ -60,8 +60,8 @@ impl Heartbeats {
             let mut newest = self.options.metadata.subscribe();
             let mut ticks = tokio::time::interval(HEARTBEAT_INTERVAL);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            // Heartbeats overlap, so that slow responses leave no gaps in the session or the lease. Their timeout bounds
-            // their number.
+            // Heartbeats overlap, so that slow responses leave no gaps in the session or the lease.
+            // Their timeout bounds their number.
             let mut sent = FuturesUnordered::new();
             loop {
                 let due = async {
@@ -97,8 +97,8 @@ impl Heartbeats {
         }
     }
 
-    /// Whether the image is current enough now. The metadata of a single broker always is, because no other broker can
-    /// change it.
+    /// Whether the image is current enough now. The metadata of a single broker always is, because
+    /// no other broker can change it.
     pub fn is_current(&self) -> bool {
         let image = self.options.metadata.image();
         if image.brokers().len() == 1 && image.broker(self.options.broker).is_some() {

@@ -1,4 +1,5 @@
-//! Asks the other brokers whether they accept connections, whether they have a controller, and for their time.
+//! Asks the other brokers whether they accept connections, whether they have a controller, and for
+//! their time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

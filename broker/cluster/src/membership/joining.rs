@@ -1,4 +1,5 @@
-//! Joins a cluster: copies the controller's metadata, registers, and copies until the registration is included.
+//! Joins a cluster: copies the controller's metadata, registers, and copies until the registration
+//! is included.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +66,8 @@ pub struct JoinOptions<'a> {
     pub readiness: &'a Readiness,
 }
 
-/// Joins the cluster. Afterwards the log's image includes the registration. Returns the broker's id and epoch.
+/// Joins the cluster. Afterwards the log's image includes the registration. Returns the broker's id
+/// and epoch.
 ///
 /// Blocks during syncs of `log`. `registration` contains the cluster of the disks, or none.
 pub async fn join_cluster(
@@ -110,8 +112,8 @@ pub async fn find_controller(options: &JoinOptions<'_>) -> Result<(), JoinError>
     }
 }
 
-/// Registers a voter, whose metadata thread runs already, with the controller that the voters elect: maybe itself. Returns
-/// once its image includes the registration.
+/// Registers a voter, whose metadata thread runs already, with the controller that the voters
+/// elect: maybe itself. Returns once its image includes the registration.
 pub async fn register_voter(
     metadata: &MetadataHandle,
     registration: Registration,
@@ -212,7 +214,8 @@ impl<'a> Attempts<'a> {
         (self.since, self.last_logged) = (self.options.clock.now(), None);
     }
 
-    /// Records a failure, and returns an error once the patience has ended. `None` means the same problem as before.
+    /// Records a failure, and returns an error once the patience has ended. `None` means the same
+    /// problem as before.
     fn failed(&mut self, problem: Option<String>) -> Result<(), JoinError> {
         let now = self.options.clock.now();
         self.problem = problem.unwrap_or_else(|| std::mem::take(&mut self.problem));

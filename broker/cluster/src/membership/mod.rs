@@ -1,7 +1,9 @@
-//! Runs pure decisions such as `liveness`, `admission`, `registering` and `lease` with real clocks and connections.
+//! Runs pure decisions such as `liveness`, `admission`, `registering` and `lease` with real clocks
+//! and connections.
 //!
-//! The controller answers the calls of other brokers and monitors their sessions. Every other broker copies the
-//! metadata and sends heartbeats. All tasks run on the control runtime and never touch a partition's log.
+//! The controller answers the calls of other brokers and monitors their sessions. Every other
+//! broker copies the metadata and sends heartbeats. All tasks run on the control runtime and never
+//! touch a partition's log.
 
 mod balancer_mailbox;
 mod balancing;

@@ -1,4 +1,5 @@
-//! Keeps this broker unfenced. A broker is fenced when it registers, and again after its heartbeats were missing.
+//! Keeps this broker unfenced. A broker is fenced when it registers, and again after its heartbeats
+//! were missing.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,8 +13,9 @@ use crate::handle::MetadataHandle;
 use crate::metadata::image::Image;
 use crate::unfencing::Unfencing;
 
-/// Returns the logs of this broker that the controller must know before it elects a leader. `true` includes records
-/// that were missing when the logs were opened; it is passed until the controller has accepted a first report.
+/// Returns the logs of this broker that the controller must know before it elects a leader. `true`
+/// includes records that were missing when the logs were opened; it is passed until the controller
+/// has accepted a first report.
 pub type Reports = dyn Fn(&Image, bool) -> Vec<ReplicaReport> + Send + Sync;
 
 /// A start of this broker whose logs are open or reported as offline.
@@ -28,8 +30,8 @@ pub struct Presence {
 }
 
 impl Presence {
-    /// Asks the controller to unfence this broker whenever it is fenced, until `stop`. Also ends when another start of
-    /// this broker has registered, or the broker was removed.
+    /// Asks the controller to unfence this broker whenever it is fenced, until `stop`. Also ends
+    /// when another start of this broker has registered, or the broker was removed.
     pub async fn keep(&self, stop: &CancellationToken) {
         stop.run_until_cancelled(self.keep_unfenced()).await;
     }

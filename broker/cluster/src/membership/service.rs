@@ -42,7 +42,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time for a broker to create the log in which it votes.
 const PREPARE_MAX: Duration = Duration::from_secs(5);
 
-/// The pause between two probes. A killed process resets its connections shortly before its port refuses new ones.
+/// The pause between two probes. A killed process resets its connections shortly before its port
+/// refuses new ones.
 const PROBE_AGAIN: Duration = Duration::from_millis(20);
 
 /// The timeout of a request to fence a broker.
@@ -66,15 +67,15 @@ pub struct ControllerServiceOptions {
 /// Returns the problems that only this broker knows of; `None` once the broker has stopped.
 pub(super) type FindProblems = Box<dyn Fn() -> Option<Vec<OwnProblem>> + Send + Sync>;
 
-/// Answers the calls of other brokers. Unless this broker is the controller, it replies with the controller's address to
-/// calls that only the controller can answer.
+/// Answers the calls of other brokers. Unless this broker is the controller, it replies with the
+/// controller's address to calls that only the controller can answer.
 pub struct ControllerService {
     options: ControllerServiceOptions,
     /// The state is consistent even after a panic, because no step leaves it half changed.
     pub(super) liveness: Mutex<Liveness>,
     pub(super) balancer: BalancerMailbox,
-    /// Locked from the last check of a broker's former start until the new one is registered, so that only one of two
-    /// processes with the same id can register.
+    /// Locked from the last check of a broker's former start until the new one is registered, so
+    /// that only one of two processes with the same id can register.
     registering: tokio::sync::Mutex<()>,
     /// The state of this broker according to the controller.
     status: OnceLock<watch::Receiver<BrokerStatus>>,
@@ -91,7 +92,8 @@ impl ControllerService {
         Self { options, liveness, balancer, registering, status, find_problems: OnceLock::new() }
     }
 
-    /// Sets the source for whether the controller answers this broker's heartbeats. Only the first call has an effect.
+    /// Sets the source for whether the controller answers this broker's heartbeats. Only the first
+    /// call has an effect.
     pub fn follow_status(&self, status: watch::Receiver<BrokerStatus>) {
         let _ = self.status.set(status);
     }
@@ -128,7 +130,8 @@ impl ControllerService {
         image.controller() == self.options.broker
     }
 
-    /// Probes a start of a broker at all its addresses. [`watch_brokers`](super::watch_brokers) acts on the verdict.
+    /// Probes a start of a broker at all its addresses. [`watch_brokers`](super::watch_brokers)
+    /// acts on the verdict.
     pub async fn examine(&self, broker: &Broker) -> Verdict {
         let found = self.probe(broker).await;
         let id = broker.id;
@@ -156,7 +159,8 @@ impl ControllerService {
         ClusterReply::Loss(measure_loss(self.options.probe.as_ref(), peers).await)
     }
 
-    /// Probes a broker whose connection was lost, until the verdict is clear or a short timeout ends.
+    /// Probes a broker whose connection was lost, until the verdict is clear or a short timeout
+    /// ends.
     async fn examine_lost(&self, broker: &Broker) {
         let examine_again = async {
             while self.examine(broker).await == Verdict::Unknown {
@@ -167,7 +171,8 @@ impl ControllerService {
         drop(tokio::time::timeout(PROBE_TIMEOUT, examine_again).await);
     }
 
-    /// The requests that are due now. The image still names a controller that has resigned, but it can change nothing.
+    /// The requests that are due now. The image still names a controller that has resigned, but it
+    /// can change nothing.
     pub(super) fn due(&self) -> Vec<ControllerRequest> {
         let due = self.liveness.locked().tick(&self.image(), self.options.clock.now());
         if self.quorum().is_in_charge() && !self.quorum().leads() { Vec::new() } else { due }
@@ -189,8 +194,8 @@ impl ControllerService {
         }
     }
 
-    /// Whether this broker must copy the metadata: it neither keeps it alone, nor does Raft send it. Raft does not tell a
-    /// former voter that it was replaced, but falls silent.
+    /// Whether this broker must copy the metadata: it neither keeps it alone, nor does Raft send
+    /// it. Raft does not tell a former voter that it was replaced, but falls silent.
     pub fn is_observer(&self, image: &Image) -> bool {
         !self.controls(image) && !self.votes(image)
             || self.quorum().is_in_charge() && !self.quorum().has_leader()
@@ -211,7 +216,8 @@ impl ControllerService {
         self.quorum().voter().is_some_and(|voter| image.voters().all().contains(&voter))
     }
 
-    /// Starts all sessions anew: this broker has just become the controller after `former`, and got no heartbeats before.
+    /// Starts all sessions anew: this broker has just become the controller after `former`, and got
+    /// no heartbeats before.
     pub(super) fn start_sessions(&self, former: BrokerId) {
         let mut liveness = Liveness::new(self.options.broker, self.options.liveness, self.now());
         liveness.succeed(&self.image(), former, self.quorum().leader_silence());
@@ -331,8 +337,8 @@ impl ControllerService {
         }
     }
 
-    /// The one entry to the controller, for requests of this broker and of others. Makes the checks that need more than
-    /// the image. Breaks with a reply if a registration is not admitted.
+    /// The one entry to the controller, for requests of this broker and of others. Makes the checks
+    /// that need more than the image. Breaks with a reply if a registration is not admitted.
     async fn execute(
         &self,
         id: RequestId,
@@ -387,8 +393,9 @@ impl ControllerService {
         Continue(result)
     }
 
-    /// Fences the brokers that ended together with the controller. Fails if this broker does not lead the voters yet:
-    /// it may be elected at any moment, and must not register a broker before the fences.
+    /// Fences the brokers that ended together with the controller. Fails if this broker does not
+    /// lead the voters yet: it may be elected at any moment, and must not register a broker before
+    /// the fences.
     async fn fence_crashed(&self) -> Result<(), MetadataError> {
         let image = self.image();
         let Some(start) = ColdStart::of(&image, self.metadata().incarnation()) else {
@@ -421,8 +428,8 @@ impl ControllerService {
         self.metadata().submit_as(id, request, left).await
     }
 
-    /// Refuses to remove a broker that answers, unless it is drained. It may be fenced only because it is starting. One that
-    /// has just died is fenced at once, so that it can be removed.
+    /// Refuses to remove a broker that answers, unless it is drained. It may be fenced only because
+    /// it is starting. One that has just died is fenced at once, so that it can be removed.
     async fn check_removal(&self, broker: BrokerId) -> Result<(), Refusal> {
         let image = self.image();
         let Some(known) = image.broker(broker) else { return Ok(()) };

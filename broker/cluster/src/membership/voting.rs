@@ -24,7 +24,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// The interval in which the choice of voters is reviewed although the metadata has not changed.
 const CHOICE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Holds elections when they are due, and makes this broker the controller when it wins one, until `stop`.
+/// Holds elections when they are due, and makes this broker the controller when it wins one, until
+/// `stop`.
 pub async fn take_part_in_elections(service: &ControllerService, stop: &CancellationToken) {
     let (elections, control) = (service.quorum().hold_elections(), take_control(service));
     stop.run_until_cancelled(async { tokio::join!(elections, control) }).await;
@@ -36,7 +37,8 @@ async fn take_control(service: &ControllerService) {
         service.quorum().until_leading(true).await;
         // Raft does not notice that a recovery has ended its quorum.
         drop(newest.wait_for(|image| service.votes(image)).await);
-        // Submitted even if the image names this broker: it may lack the last entries, and another controller among them.
+        // Submitted even if the image names this broker: it may lack the last entries, and another
+        // controller among them.
         let request = ControllerRequest::TakeControl { broker: service.broker() };
         if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
             tracing::warn!(%error, "elected, but not the controller yet");
@@ -51,8 +53,8 @@ async fn take_control(service: &ControllerService) {
     }
 }
 
-/// Has the voters elect another controller if this broker is the current one, and waits for the result. Call this before the
-/// broker stops: its own vote may be needed.
+/// Has the voters elect another controller if this broker is the current one, and waits for the
+/// result. Call this before the broker stops: its own vote may be needed.
 pub async fn hand_over_control(service: &ControllerService) {
     let is_heir = |image: &Image, other: &Broker| {
         other.id != service.broker() && !other.stopping && image.voters().of(other.id).is_some()
@@ -101,12 +103,14 @@ async fn tend_voters(service: &ControllerService) {
             tracing::warn!(problem, "cannot change the voters yet");
             tokio::time::sleep(RETRY_PAUSE).await;
         }
-        // A voter may have to be replaced although nothing changes. The channel closes only when the broker shuts down.
+        // A voter may have to be replaced although nothing changes. The channel closes only when
+        // the broker shuts down.
         drop(tokio::time::timeout(CHOICE_INTERVAL, newest.changed()).await);
     }
 }
 
-/// Gives the controller its share of the coordinators. It led last while no other broker could replace it.
+/// Gives the controller its share of the coordinators. It led last while no other broker could
+/// replace it.
 async fn elect_coordinators(service: &ControllerService) {
     let image = service.image();
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return };

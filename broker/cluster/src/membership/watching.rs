@@ -26,8 +26,8 @@ const SURVEY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time in which a controller that has resigned holds no election.
 const RESIGNED_PAUSE: Duration = Duration::from_secs(30);
 
-/// Fences dead brokers and puts sick brokers in quarantine, until `stop`. Does nothing while this is the only broker or
-/// not the controller.
+/// Fences dead brokers and puts sick brokers in quarantine, until `stop`. Does nothing while this
+/// is the only broker or not the controller.
 pub async fn watch_brokers(service: &ControllerService, stop: &CancellationToken) {
     let watch = async {
         let mut newest = service.metadata().subscribe();
@@ -50,8 +50,9 @@ pub async fn watch_brokers(service: &ControllerService, stop: &CancellationToken
     stop.run_until_cancelled(watch).await;
 }
 
-/// Checks all sessions periodically while this is the controller and there are other brokers. Probes and requests run
-/// concurrently, so that neither a silent broker nor a slow disk of the metadata log delays a check.
+/// Checks all sessions periodically while this is the controller and there are other brokers.
+/// Probes and requests run concurrently, so that neither a silent broker nor a slow disk of the
+/// metadata log delays a check.
 async fn check_sessions(service: &ControllerService) {
     let (mut ticks, mut probes) = (interval(HEARTBEAT_INTERVAL), interval(PROBE_INTERVAL));
     let mut running = FuturesUnordered::new();

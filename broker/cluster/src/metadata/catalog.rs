@@ -1,8 +1,8 @@
 //! A catalog: the copy of the topics' metadata that the controller writes to the store.
 //!
-//! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids, heads, the defaults that decide how long
-//! records are kept, and its own name. It has no brokers, users or ACLs.
-//! Its heads are those that hold once it is written: all their objects count as saved.
+//! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids, heads,
+//! the defaults that decide how long records are kept, and its own name. It has no brokers, users
+//! or ACLs. Its heads are those that hold once it is written: all their objects count as saved.
 
 use std::sync::Arc;
 
@@ -102,13 +102,15 @@ impl Catalog {
         self.defaults().is_some()
     }
 
-    /// The defaults under which its topics continue. If the retention is unknown, they keep all records.
+    /// The defaults under which its topics continue. If the retention is unknown, they keep all
+    /// records.
     pub fn defaults_in_force(&self) -> TopicOverrides {
         let unlimited = [("retention.ms".to_owned(), "-1".to_owned())];
         self.defaults().unwrap_or_else(|| TopicOverrides::stored(unlimited.into()))
     }
 
-    /// The settings with which a topic that sets nothing keeps its records under `defaults` as it did in the catalog's cluster.
+    /// The settings with which a topic that sets nothing keeps its records under `defaults` as it
+    /// did in the catalog's cluster.
     pub(crate) fn retention_under(&self, defaults: &TopicOverrides) -> Configs {
         let current = retention_of(defaults);
         let mut settings = retention_of(&self.defaults_in_force());
@@ -121,7 +123,8 @@ impl Catalog {
         self.image.partition(at).map(|partition| partition.leader_epoch)
     }
 
-    /// Whether a new catalog of `image` would tell an attachment or a sweep nothing new. Replicas and ISRs do not count.
+    /// Whether a new catalog of `image` would tell an attachment or a sweep nothing new. Replicas
+    /// and ISRs do not count.
     pub fn is_current(&self, image: &Image) -> bool {
         let epochs = |topic: &Topic| -> Vec<LeaderEpoch> {
             topic.partitions.iter().map(|partition| partition.leader_epoch).collect()
@@ -144,7 +147,8 @@ fn retention_of(defaults: &TopicOverrides) -> Configs {
     TopicConfig::resolve(defaults, &Configs::new()).retention()
 }
 
-/// The defaults for retention that are in force, from the cluster and from the brokers' files, as settings of the cluster.
+/// The defaults for retention that are in force, from the cluster and from the brokers' files, as
+/// settings of the cluster.
 fn retention_defaults(image: &Image) -> ClusterSettings {
     let of_controller = image.settings().defaults(image.controller());
     let in_force = image.settings().applied_defaults(&of_controller).topics();

@@ -1,4 +1,5 @@
-//! The settings that the metadata stores for the whole cluster. They change at run time, and all brokers see the same values.
+//! The settings that the metadata stores for the whole cluster. They change at run time, and all
+//! brokers see the same values.
 //!
 //! A [default](Defaults) that is stored for one broker is that broker's report of its own
 //! configuration. The report stays while the broker is down, and ends with its removal.
@@ -48,7 +49,8 @@ pub struct ClusterSettings {
 }
 
 impl ClusterSettings {
-    /// The throttles that Kafka's tools set, for one broker or for all. Only the rate of followers has an effect.
+    /// The throttles that Kafka's tools set, for one broker or for all. Only the rate of followers
+    /// has an effect.
     pub const KAFKA_NAMES: [&'static str; 3] = [
         FOLLOWER_RATE,
         "leader.replication.throttled.rate",
@@ -65,8 +67,8 @@ impl ClusterSettings {
         self.heal_after_ms().duration()
     }
 
-    /// The bytes per second that each broker copies for replicas that are behind; 0 means no limit. With `None`, the
-    /// configuration of each broker applies.
+    /// The bytes per second that each broker copies for replicas that are behind; 0 means no limit.
+    /// With `None`, the configuration of each broker applies.
     pub fn catch_up_rate(&self) -> Option<u64> {
         self.parsed(BrokerId::NONE, CATCH_UP_RATE)
     }
@@ -103,7 +105,8 @@ impl ClusterSettings {
         reports.filter(|(_, defaults)| defaults.auto_create_topics.is_some()).collect()
     }
 
-    /// The names and values that are set for a broker, or for the cluster if `broker` is [`BrokerId::NONE`].
+    /// The names and values that are set for a broker, or for the cluster if `broker` is
+    /// [`BrokerId::NONE`].
     pub fn stored(&self, broker: BrokerId) -> impl Iterator<Item = (&str, &str)> {
         let values = self.values.get(&broker).into_iter().flatten();
         values.map(|(name, value)| (name.as_str(), value.as_str()))

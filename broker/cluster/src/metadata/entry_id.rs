@@ -1,4 +1,5 @@
-//! The index, term and id of an entry in the metadata log. Brokers compare ids to find out whether their logs are equal.
+//! The index, term and id of an entry in the metadata log. Brokers compare ids to find out whether
+//! their logs are equal.
 
 use thalweg_protocol::number;
 
@@ -41,7 +42,8 @@ fields! {
         pub checksum: u32,
     }
 
-    /// The end of a voter's log. In an election the later term counts as the longer log, then the higher index.
+    /// The end of a voter's log. In an election the later term counts as the longer log, then the
+    /// higher index.
     #[derive(Copy, Default, PartialOrd, Ord)]
     pub struct LastEntry {
         pub term: Term,

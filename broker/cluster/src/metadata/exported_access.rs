@@ -1,4 +1,5 @@
-//! The users, ACLs and quotas of a cluster as records, which a backup stores and a new cluster replays.
+//! The users, ACLs and quotas of a cluster as records, which a backup stores and a new cluster
+//! replays.
 
 use bytes::Bytes;
 use thalweg_protocol::access::Secret;

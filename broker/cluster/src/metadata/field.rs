@@ -1,8 +1,9 @@
-//! The encoding of fields in metadata records and in requests to the controller, and the macros that declare both.
+//! The encoding of fields in metadata records and in requests to the controller, and the macros
+//! that declare both.
 //!
-//! The encoding is versioned separately from the native protocol, because a change of a message must not change the
-//! files on disk. Reader and writer carry the version: fields that were added in a later version are omitted, and get
-//! their default when read.
+//! The encoding is versioned separately from the native protocol, because a change of a message
+//! must not change the files on disk. Reader and writer carry the version: fields that were added
+//! in a later version are omitted, and get their default when read.
 
 mod values;
 
@@ -19,8 +20,9 @@ pub(crate) trait Field: Sized {
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError>;
 }
 
-/// Declares structs that are encoded as their fields, in order. `= since 2 else DEFAULT` marks a field that was added
-/// in metadata version 2: older versions omit it, and reading them gives the default.
+/// Declares structs that are encoded as their fields, in order. `= since 2 else DEFAULT` marks a
+/// field that was added in metadata version 2: older versions omit it, and reading them gives the
+/// default.
 macro_rules! fields {
     ($(
         $(#[$meta:meta])*

@@ -1,7 +1,8 @@
-//! The state of the cluster (brokers, topics, partitions, access) as of one index of the metadata log.
+//! The state of the cluster (brokers, topics, partitions, access) as of one index of the metadata
+//! log.
 //!
-//! A published [`Image`] is immutable. A change creates the next image, which shares all unchanged parts. Only `replay`
-//! creates changes, and only from records.
+//! A published [`Image`] is immutable. A change creates the next image, which shares all unchanged
+//! parts. Only `replay` creates changes, and only from records.
 
 mod replica_counts;
 mod topics;
@@ -32,7 +33,8 @@ use super::voters::Voters;
 use crate::access::Access;
 
 number! {
-    /// Increases with every change of a partition's entry. A leader's ISR proposal contains the epoch that it knows.
+    /// Increases with every change of a partition's entry. A leader's ISR proposal contains the
+    /// epoch that it knows.
     PartitionEpoch(i32)
 }
 
@@ -66,8 +68,9 @@ fields! {
 
     pub struct Replica {
         pub broker: BrokerId,
-        /// The log directory that contains its folder; [`DirectoryId::NONE`] until the broker has created the folder.
-        /// Once this is set, a missing folder means a missing disk, and the folder is never created again.
+        /// The log directory that contains its folder; [`DirectoryId::NONE`] until the broker has
+        /// created the folder. Once this is set, a missing folder means a missing disk, and the
+        /// folder is never created again.
         pub directory: DirectoryId,
     }
 
@@ -85,7 +88,8 @@ fields! {
         pub epoch: BrokerEpoch,
         /// Its log directories. A broker that returns with one of them is refused.
         pub directories: Vec<DirectoryId>,
-        /// Whether it was draining and had no replicas left. The broker itself may have missed the images that show this.
+        /// Whether it was draining and had no replicas left. The broker itself may have missed the
+        /// images that show this.
         pub was_drained: bool = since 4 else false,
     }
 
@@ -99,8 +103,8 @@ fields! {
 
     /// One partition of a topic.
     ///
-    /// Invariants: `isr`, `eligible` and `unclean` are disjoint subsets of the replicas; the ISR is empty only while
-    /// there is no leader; the replicas include both lists of a move.
+    /// Invariants: `isr`, `eligible` and `unclean` are disjoint subsets of the replicas; the ISR is
+    /// empty only while there is no leader; the replicas include both lists of a move.
     pub struct Partition {
         pub index: PartitionIndex,
         /// All replicas, the preferred leader first. No broker appears twice.
@@ -108,29 +112,36 @@ fields! {
         pub isr: Vec<BrokerId>,
         /// The leader, a member of `isr`, or [`BrokerId::NONE`].
         pub leader: BrokerId,
-        /// Increases with every change of leader and with every start of the leader; never decreases.
+        /// Increases with every change of leader and with every start of the leader; never
+        /// decreases.
         pub leader_epoch: LeaderEpoch,
-        /// Increases with every change of leader, epoch, replicas or one of the lists; never decreases.
+        /// Increases with every change of leader, epoch, replicas or one of the lists; never
+        /// decreases.
         pub partition_epoch: PartitionEpoch,
-        /// Eligible leader replicas: they left the ISR when it fell below `min.insync.replicas`, and lack no committed
-        /// record. One of them is elected if no in-sync replica is alive.
+        /// Eligible leader replicas: they left the ISR when it fell below `min.insync.replicas`,
+        /// and lack no committed record. One of them is elected if no in-sync replica is alive.
         pub eligible: Vec<BrokerId> = since 2 else Vec::new(),
-        /// Replicas of a `replicated` topic that lost their eligibility through an unclean stop, and of any topic after a
-        /// recovery: they may lack committed records. One of them is elected only if no replica is eligible any more.
+        /// Replicas of a `replicated` topic that lost their eligibility through an unclean stop,
+        /// and of any topic after a recovery: they may lack committed records. One of them is
+        /// elected only if no replica is eligible any more.
         pub unclean: Vec<BrokerId> = since 2 else Vec::new(),
-        /// Replicas that were electable when their brokers started, and have neither led nor joined the ISR since. Their
-        /// disks may have lost records, so they lead only after a comparison. While there is a leader, all are eligible.
+        /// Replicas that were electable when their brokers started, and have neither led nor joined
+        /// the ISR since. Their disks may have lost records, so they lead only after a comparison.
+        /// While there is a leader, all are eligible.
         pub recovering: Vec<BrokerId> = since 2 else Vec::new(),
-        /// The reported log ends of unclean and recovering replicas, and of others while those wait for a comparison.
+        /// The reported log ends of unclean and recovering replicas, and of others while those wait
+        /// for a comparison.
         pub unclean_ends: Vec<ReplicaEnd> = since 2 else Vec::new(),
-        /// The last epoch whose leader may have lacked committed records, or [`LeaderEpoch::UNCHECKED`].
+        /// The last epoch whose leader may have lacked committed records, or
+        /// [`LeaderEpoch::UNCHECKED`].
         pub unclean_epoch: LeaderEpoch = since 2 else LeaderEpoch::UNCHECKED,
-        /// Whether electable replicas may have unsynced committed records, because the topic was `replicated` before, or
-        /// the cluster was recovered. Until the leader reports that they have synced them, an unclean stop has the same effect
-        /// as in a `replicated` topic.
+        /// Whether electable replicas may have unsynced committed records, because the topic was
+        /// `replicated` before, or the cluster was recovered. Until the leader reports that they
+        /// have synced them, an unclean stop has the same effect as in a `replicated` topic.
         pub awaits_sync: bool = since 2 else false,
         pub moving: Option<Move> = since 4 else None,
-        /// Whether an operator has chosen the replicas. The balancer then moves them only to heal or to drain.
+        /// Whether an operator has chosen the replicas. The balancer then moves them only to heal
+        /// or to drain.
         pub pinned: bool = since 4 else false,
     }
 }
@@ -201,7 +212,8 @@ impl Partition {
         self.leader == BrokerId::NONE && !self.recovering.is_empty()
     }
 
-    /// The last epoch and the log end that the broker has reported. Of two logs, the one with the larger pair goes further.
+    /// The last epoch and the log end that the broker has reported. Of two logs, the one with the
+    /// larger pair goes further.
     pub fn reported_end(&self, broker: BrokerId) -> Option<(LeaderEpoch, Offset)> {
         let end = self.unclean_ends.iter().find(|end| end.broker == broker)?;
         Some((end.last_epoch, end.log_end))
@@ -219,7 +231,8 @@ impl Partition {
             && self.brokers().any(|one| !self.isr.contains(&one) && !self.is_added(one))
     }
 
-    /// The brokers that hold replicas once the move, if there is one, has finished. The preferred leader is first.
+    /// The brokers that hold replicas once the move, if there is one, has finished. The preferred
+    /// leader is first.
     pub fn target(&self) -> impl Iterator<Item = BrokerId> + '_ {
         let (moved, unmoved) = match &self.moving {
             Some(moving) => (moving.to.as_slice(), [].as_slice()),
@@ -238,7 +251,8 @@ impl Partition {
         self.brokers().filter(|broker| self.is_leaving(*broker))
     }
 
-    /// Whether the broker has a replica that the move has added. After a cancellation that replica is also leaving.
+    /// Whether the broker has a replica that the move has added. After a cancellation that replica
+    /// is also leaving.
     pub fn is_added(&self, broker: BrokerId) -> bool {
         self.moving.as_ref().is_some_and(|moving| !moving.from.contains(&broker))
             && self.replica(broker).is_some()
@@ -283,16 +297,19 @@ pub struct Broker {
     pub offline: Vec<DirectoryId>,
     /// Directories that are full or slow. Their replicas lead only if no other in-sync replica can.
     pub troubled: Vec<DirectoryId>,
-    /// Why it is in quarantine, in which all its directories count as troubled. Always `None` below metadata version 4.
+    /// Why it is in quarantine, in which all its directories count as troubled. Always `None` below
+    /// metadata version 4.
     pub sickness: Option<Sickness>,
-    /// Whether it is excluded from leading and from ISRs, because its heartbeats stopped or because it has not caught
-    /// up yet.
+    /// Whether it is excluded from leading and from ISRs, because its heartbeats stopped or because
+    /// it has not caught up yet.
     pub fenced: bool,
-    /// Whether this start was unfenced at any time, so that the controller has acted on the first report about its logs.
+    /// Whether this start was unfenced at any time, so that the controller has acted on the first
+    /// report about its logs.
     pub was_unfenced: bool,
     /// Whether it is shutting down: it gets no leaderships.
     pub stopping: bool,
-    /// Directories that were older copies of their disks at registration. All replicas in them lost their eligibility.
+    /// Directories that were older copies of their disks at registration. All replicas in them lost
+    /// their eligibility.
     pub older_copies: Vec<DirectoryId>,
 }
 
@@ -333,14 +350,14 @@ pub struct Topic {
 }
 
 impl Topic {
-    /// The `min.insync.replicas` that is in force. Leader and controller must decide by the same value, so it
-    /// always comes from the image.
+    /// The `min.insync.replicas` that is in force. Leader and controller must decide by the same
+    /// value, so it always comes from the image.
     pub fn insync_replicas_min(&self) -> usize {
         insync_replicas_min(&self.configs)
     }
 
-    /// The number of replicas that each partition is to have. A partition has fewer after the removal of a broker, and more
-    /// during a move.
+    /// The number of replicas that each partition is to have. A partition has fewer after the
+    /// removal of a broker, and more during a move.
     pub fn replication_factor(&self) -> usize {
         let longest = || self.partitions.iter().map(|partition| partition.target().count()).max();
         self.factor.map(|factor| usize::from(factor.replicas)).or_else(longest).unwrap_or(1)
@@ -375,7 +392,8 @@ impl Topic {
         self.factor.is_some_and(|factor| factor.is_automatic)
     }
 
-    /// The number of replicas that every partition has for certain, whether its move finishes or is cancelled.
+    /// The number of replicas that every partition has for certain, whether its move finishes or is
+    /// cancelled.
     pub(crate) fn replicas_min(&self) -> usize {
         let counts = self.partitions.iter().map(|it| it.settled_count().min(it.target().count()));
         counts.min().unwrap_or(1)
@@ -468,12 +486,14 @@ impl Image {
         self.metadata_version
     }
 
-    /// The broker that decides about changes: the leader of the quorum, or the broker that formed the cluster.
+    /// The broker that decides about changes: the leader of the quorum, or the broker that formed
+    /// the cluster.
     pub const fn controller(&self) -> BrokerId {
         self.controller
     }
 
-    /// The broker without which no leader can be elected, or [`BrokerId::NONE`] if the voters can replace the controller.
+    /// The broker without which no leader can be elected, or [`BrokerId::NONE`] if the voters can
+    /// replace the controller.
     pub fn sole_controller(&self) -> BrokerId {
         if self.voters.all().len() > 1 { BrokerId::NONE } else { self.controller }
     }
@@ -504,13 +524,14 @@ impl Image {
         &self.chosen_voters
     }
 
-    /// The number of times that the cluster was recovered from a copy of its metadata. Metadata with a lower number is
-    /// outdated, even if its index is higher.
+    /// The number of times that the cluster was recovered from a copy of its metadata. Metadata
+    /// with a lower number is outdated, even if its index is higher.
     pub const fn recovery(&self) -> u32 {
         self.recovery
     }
 
-    /// The last entry that changed the cluster. A plan is only valid for an image with the same value.
+    /// The last entry that changed the cluster. A plan is only valid for an image with the same
+    /// value.
     pub const fn changed(&self) -> MetadataIndex {
         self.changed
     }
@@ -530,8 +551,8 @@ impl Image {
         answered.map(|answered| &answered.response)
     }
 
-    /// Whether the topic was deleted, so that a leftover folder of it can be removed. Only the last few thousand
-    /// deletions are remembered.
+    /// Whether the topic was deleted, so that a leftover folder of it can be removed. Only the last
+    /// few thousand deletions are remembered.
     pub fn was_deleted(&self, topic: TopicId) -> bool {
         self.deleted.contains(&topic)
     }

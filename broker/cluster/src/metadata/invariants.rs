@@ -1,7 +1,8 @@
 //! The invariants that the controller checks before it commits a change.
 //!
-//! Every broker checks the form of each record in `replay.rs`, where a stricter rule could keep stored metadata from opening.
-//! The rules here concern only the planned change, so a state that an earlier release has left blocks no request.
+//! Every broker checks the form of each record in `replay.rs`, where a stricter rule could keep
+//! stored metadata from opening. The rules here concern only the planned change, so a state that an
+//! earlier release has left blocks no request.
 
 use thalweg_foundation::invariant;
 use thalweg_foundation::invariants::Violation;
@@ -11,7 +12,8 @@ use super::image::{Image, Partition, Topic};
 use super::record::{Record, SEVERAL_BROKERS_SINCE};
 
 impl Image {
-    /// Checks what `records` have changed since `before`. A debug build also checks the totals if topics have changed.
+    /// Checks what `records` have changed since `before`. A debug build also checks the totals if
+    /// topics have changed.
     pub(crate) fn check_invariants(
         &self,
         before: &Self,
@@ -66,8 +68,8 @@ fn check_change(topic: &Topic, old: &Partition, new: &Partition) -> Result<(), V
     Ok(())
 }
 
-/// Checks that a move has removed replicas only while the partition could spare them. The request that finishes the move
-/// may also raise the minimum of the `former` topic.
+/// Checks that a move has removed replicas only while the partition could spare them. The request
+/// that finishes the move may also raise the minimum of the `former` topic.
 fn check_move(
     former: &Topic,
     topic: &Topic,

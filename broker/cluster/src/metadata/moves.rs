@@ -1,4 +1,5 @@
-//! A move: the change of a partition's replicas from one list of brokers to another, while the partition stays available.
+//! A move: the change of a partition's replicas from one list of brokers to another, while the
+//! partition stays available.
 
 use std::fmt;
 
@@ -7,7 +8,8 @@ use thalweg_protocol::BrokerId;
 use super::field::{fields, variants};
 
 fields! {
-    /// A move that has not finished. Until then the partition has replicas on the brokers of both lists.
+    /// A move that has not finished. Until then the partition has replicas on the brokers of both
+    /// lists.
     pub struct Move {
         /// The brokers before the move.
         pub from: Vec<BrokerId>,

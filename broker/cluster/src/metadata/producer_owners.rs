@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use thalweg_protocol::ProducerId;
 
-/// The number of ranges that are remembered. A user needs one for each broker and every four minutes
-/// in which it starts producers, unless no other block lies in between.
+/// The number of ranges that are remembered. A user needs one for each broker and every four
+/// minutes in which it starts producers, unless no other block lies in between.
 const RANGES_MAX: usize = 10_000;
 
 /// Cheap to clone.

@@ -1,8 +1,9 @@
 //! The records of the metadata log, one variant for each kind of change, and their encoding.
 //!
-//! Owns the numbers of kinds and versions. Records are written in the metadata version that all brokers support, and
-//! read in the version that they contain. An unknown kind or version comes from a later release and is an error. It
-//! must not be skipped: the image would then differ from that of the other brokers.
+//! Owns the numbers of kinds and versions. Records are written in the metadata version that all
+//! brokers support, and read in the version that they contain. An unknown kind or version comes
+//! from a later release and is an error. It must not be skipped: the image would then differ from
+//! that of the other brokers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,9 +40,9 @@ pub(crate) const SEVERAL_BROKERS_SINCE: u16 = 2;
 /// The first version in which a quorum can keep the metadata.
 pub const QUORUM_SINCE: u16 = 3;
 
-/// The first version for moves, the handling of sick brokers and damaged replicas, and users, ACLs and quotas. While the
-/// cluster's version is lower, a broker of an earlier release may join or return, and must be able to read all that is
-/// stored or sent.
+/// The first version for moves, the handling of sick brokers and damaged replicas, and users, ACLs
+/// and quotas. While the cluster's version is lower, a broker of an earlier release may join or
+/// return, and must be able to read all that is stored or sent.
 pub const OPERATIONS_SINCE: u16 = 4;
 
 /// The first version in which the cluster has defaults for topics. All other records, calls and
@@ -71,7 +72,8 @@ pub const WITNESSES_SINCE: u16 = 6;
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;
 
-/// Declares the kinds: number, the metadata versions that changed the record's encoding, and the record's body.
+/// Declares the kinds: number, the metadata versions that changed the record's encoding, and the
+/// record's body.
 macro_rules! kinds {
     ($($(#[$meta:meta])* $name:ident = $kind:literal, versions [$first:literal $(, $later:literal)*];)*) => {
         /// One change of the metadata.
@@ -147,8 +149,9 @@ macro_rules! kinds {
     };
 }
 
-/// Chooses the encoding for a metadata version: the newest of `forms` that is not above it. A kind that was added later
-/// uses its first form, which older releases reject; `Plan::add` refuses to plan such a record.
+/// Chooses the encoding for a metadata version: the newest of `forms` that is not above it. A kind
+/// that was added later uses its first form, which older releases reject; `Plan::add` refuses to
+/// plan such a record.
 fn form(forms: &[u16], version: u16) -> u16 {
     let known = forms.iter().copied().filter(|form| *form <= version).max();
     known.or(forms.first().copied()).unwrap_or(version)
@@ -214,8 +217,8 @@ fields! {
     pub struct ClusterCreated {
         pub cluster: ClusterId,
         pub metadata_version: u16,
-        /// The broker that forms the cluster and owns the metadata log. If missing, it is the first broker that
-        /// registers.
+        /// The broker that forms the cluster and owns the metadata log. If missing, it is the first
+        /// broker that registers.
         pub controller: BrokerId = since 2 else BrokerId::NONE,
     }
 
@@ -311,14 +314,15 @@ fields! {
         pub topics: Vec<TopicId>,
     }
 
-    /// Responses to requests that changed the metadata. A repeated request gets the same response, even from another
-    /// controller.
+    /// Responses to requests that changed the metadata. A repeated request gets the same response,
+    /// even from another controller.
     pub struct RequestsAnswered {
         /// The oldest first.
         pub answers: Vec<AnsweredRequest>,
     }
 
-    /// A partition has another leader, other replicas, or another ISR. Its lists replace the previous ones.
+    /// A partition has another leader, other replicas, or another ISR. Its lists replace the
+    /// previous ones.
     pub struct PartitionChanged {
         pub topic: TopicId,
         pub partition: PartitionIndex,
@@ -375,7 +379,8 @@ fields! {
         pub end: ProducerId,
     }
 
-    /// All brokers support a newer version of the records. This record and all later ones are written in it.
+    /// All brokers support a newer version of the records. This record and all later ones are
+    /// written in it.
     pub struct MetadataVersionRaised {
         pub version: u16,
     }
@@ -482,14 +487,14 @@ fields! {
         pub catalog: KnownCatalog,
     }
 
-    /// The store has confirmed a catalog. Copies each begun end to the saved end, forgets the earlier catalogs, and ends a
-    /// take-over.
+    /// The store has confirmed a catalog. Copies each begun end to the saved end, forgets the
+    /// earlier catalogs, and ends a take-over.
     pub struct CatalogWritten {
         pub name: CatalogName,
     }
 
-    /// Replaces the cluster's claim to the store: at a recovery, a restore or an attachment, for stored schemas, and in a
-    /// snapshot.
+    /// Replaces the cluster's claim to the store: at a recovery, a restore or an attachment, for
+    /// stored schemas, and in a snapshot.
     pub struct StoreClaimChanged {
         pub claim: StoreClaim,
     }
@@ -530,13 +535,14 @@ impl PartitionChanged {
 }
 
 impl Record {
-    /// Whether it invalidates what was planned before. Raft proposes changes of the voters itself, while other changes are
-    /// being planned.
+    /// Whether it invalidates what was planned before. Raft proposes changes of the voters itself,
+    /// while other changes are being planned.
     pub(crate) const fn affects_plans(&self) -> bool {
         !matches!(self, Self::VotersChanged(_))
     }
 
-    /// The metadata version in which this record is written if the records before it were written in `current`.
+    /// The metadata version in which this record is written if the records before it were written
+    /// in `current`.
     pub(crate) const fn version_after(&self, current: u16) -> u16 {
         match self {
             Self::ClusterCreated(record) => record.metadata_version,
@@ -555,7 +561,8 @@ impl Record {
         }
     }
 
-    /// The record after encoding and decoding it in this metadata version, which removes fields that were added later.
+    /// The record after encoding and decoding it in this metadata version, which removes fields
+    /// that were added later.
     pub(crate) fn in_version(&self, version: u16) -> Result<Self, RecordError> {
         let mut writer = Writer::new();
         writer.set_version(version);

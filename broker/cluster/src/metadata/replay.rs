@@ -21,12 +21,14 @@ const DELETED_MAX: usize = 10_000;
 /// The number of responses that are remembered. A broker repeats a request within seconds.
 const ANSWERED_MAX: usize = 1_024;
 
-/// The size of the responses that are remembered. A response that lists removed ACLs can have megabytes.
+/// The size of the responses that are remembered. A response that lists removed ACLs can have
+/// megabytes.
 const ANSWERED_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 impl Image {
-    /// Applies all records of an entry and returns the next image, or an error if one does not fit. Live records are
-    /// reduced to what their stored form contains, so that a restart leads to the same image.
+    /// Applies all records of an entry and returns the next image, or an error if one does not fit.
+    /// Live records are reduced to what their stored form contains, so that a restart leads to the
+    /// same image.
     pub fn with_entry(
         &self,
         index: MetadataIndex,
@@ -38,8 +40,8 @@ impl Image {
         Ok(next)
     }
 
-    /// Like [`with_entry`](Self::with_entry), in place: only the parts that another image shares are copied. After an error the
-    /// image may be half changed and must be discarded.
+    /// Like [`with_entry`](Self::with_entry), in place: only the parts that another image shares
+    /// are copied. After an error the image may be half changed and must be discarded.
     pub(crate) fn apply_entry(
         &mut self,
         index: MetadataIndex,
@@ -274,8 +276,8 @@ impl Image {
         Ok(())
     }
 
-    /// Removes the registration that the record names. In a snapshot there may be none, or a later one: another broker may have
-    /// got the same number.
+    /// Removes the registration that the record names. In a snapshot there may be none, or a later
+    /// one: another broker may have got the same number.
     fn remove_broker(&mut self, removed: &RemovedBroker) {
         self.broker_epoch_last = self.broker_epoch_last.max(removed.epoch);
         let is_meant = |known: &Arc<Broker>| known.epoch <= removed.epoch;

@@ -10,7 +10,8 @@ use super::image::PartitionEpoch;
 use super::record::METADATA_VERSION;
 use super::tiering::CatalogName;
 
-/// Why a record does not fit the image before it: the controller has a bug, or a later release wrote the record.
+/// Why a record does not fit the image before it: the controller has a bug, or a later release
+/// wrote the record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
     #[error("cluster {new} cannot be created: the metadata is cluster {old}'s")]

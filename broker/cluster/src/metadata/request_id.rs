@@ -6,7 +6,8 @@ use thalweg_protocol::BrokerId;
 use super::field::fields;
 
 fields! {
-    /// Identifies a request. If it is repeated because its response was lost, it gets the result of the first attempt.
+    /// Identifies a request. If it is repeated because its response was lost, it gets the result of
+    /// the first attempt.
     #[derive(Copy, PartialOrd, Ord)]
     pub struct RequestId {
         /// The sending broker.

@@ -75,7 +75,8 @@ impl Image {
         records
     }
 
-    /// Returns the brokers in the order of their epochs, which is the order of their registrations. Replay requires it.
+    /// Returns the brokers in the order of their epochs, which is the order of their registrations.
+    /// Replay requires it.
     fn broker_records(&self) -> Vec<Record> {
         let mut brokers: Vec<_> = self.brokers.values().collect();
         brokers.sort_by_key(|broker| broker.epoch);

@@ -1,4 +1,5 @@
-//! The metadata of tiered storage: the heads of partitions, the catalogs that the cluster knows, and its claim to the store.
+//! The metadata of tiered storage: the heads of partitions, the catalogs that the cluster knows,
+//! and its claim to the store.
 //!
 //! Heads are a map of their own, so that an upload changes no partition's entry.
 //!
@@ -27,9 +28,9 @@ use thalweg_storage::{Head, Suspicion};
 use super::field::{Field, fields, variants};
 use crate::access::SharedMap;
 
-/// Each take-over begins an *era*: its first catalog has a number from the next multiple of this length on. A former owner
-/// cannot write so many catalogs before it finds that catalog. Only the take-over of a store without catalogs begins with
-/// exactly this number.
+/// Each take-over begins an *era*: its first catalog has a number from the next multiple of this
+/// length on. A former owner cannot write so many catalogs before it finds that catalog. Only the
+/// take-over of a store without catalogs begins with exactly this number.
 pub(crate) const ERA_LENGTH: u64 = 1_000_000_000_000;
 
 fields! {
@@ -259,7 +260,8 @@ impl Tiering {
         }
     }
 
-    /// The number of the next catalog for a store whose newest catalog is `newest`; `None` if the cluster must not write there.
+    /// The number of the next catalog for a store whose newest catalog is `newest`; `None` if the
+    /// cluster must not write there.
     pub fn next_catalog(&self, newest: Option<CatalogName>) -> Option<u64> {
         let mut ownership = self.ownership(newest);
         if planted(Defect::WriteOverForeignCatalog) {
@@ -270,8 +272,8 @@ impl Tiering {
             let is_ours = matches!(ownership, Ownership::Owner | Ownership::Unused);
             return (is_ours && self.claim.awaiting.is_empty()).then_some(next);
         };
-        // The former owner goes on until it finds the first catalog of this cluster. But if the attachment has found a catalog,
-        // a store without catalogs is the wrong store.
+        // The former owner goes on until it finds the first catalog of this cluster. But if the
+        // attachment has found a catalog, a store without catalogs is the wrong store.
         let is_older = newest.map_or(lowest <= ERA_LENGTH, |newest| newest.number < lowest);
         (is_older || ownership == Ownership::Owner).then_some(next.max(lowest))
     }

@@ -8,8 +8,9 @@ use super::entry_id::{MetadataIndex, Term};
 use super::field::fields;
 
 fields! {
-    /// A voter: a broker together with the metadata folder that it had when it became one. With a blank folder, the same
-    /// broker is another voter, because it no longer has the entries and votes of the former one.
+    /// A voter: a broker together with the metadata folder that it had when it became one. With a
+    /// blank folder, the same broker is another voter, because it no longer has the entries and
+    /// votes of the former one.
     #[derive(Copy, PartialOrd, Ord, Hash)]
     pub struct VoterId {
         pub broker: BrokerId,
@@ -23,8 +24,8 @@ fields! {
         /// The metadata entry that named them, and its term.
         pub named_by: MetadataIndex,
         pub term: Term,
-        /// The groups of which each needs a majority: one, or the old and the new one while the voters change; none while one
-        /// broker alone keeps the metadata.
+        /// The groups of which each needs a majority: one, or the old and the new one while the
+        /// voters change; none while one broker alone keeps the metadata.
         pub groups: Vec<Vec<VoterId>>,
         /// Brokers that receive the entries and do not vote yet.
         pub learners: Vec<VoterId>,

@@ -1,4 +1,5 @@
-//! The encoding of calls to the controller and their replies: a version, the variant's number, its fields.
+//! The encoding of calls to the controller and their replies: a version, the variant's number, its
+//! fields.
 
 use std::time::Duration;
 

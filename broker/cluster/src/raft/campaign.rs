@@ -1,5 +1,5 @@
-//! The timers of a node. The leader sends heartbeats. Any other voter holds an election when `elections` finds one due and a
-//! majority supports it.
+//! The timers of a node. The leader sends heartbeats. Any other voter holds an election when
+//! `elections` finds one due and a majority supports it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,7 +16,8 @@ use super::node::{HEARTBEAT, Node};
 use crate::metadata::voters::{VoterId, Voters};
 use crate::peers::{BrokerLink, ClusterCall, ClusterReply};
 
-/// The time for another voter to say whether it supports an election. The connection may have to be opened first.
+/// The time for another voter to say whether it supports an election. The connection may have to be
+/// opened first.
 const SUPPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The least time for the remaining answers after a voter has refused its support.
@@ -30,7 +31,8 @@ pub(super) async fn run(node: &Node, calls: &dyn BrokerLink) {
     tokio::join!(send_heartbeats(node, calls), hold_elections(node, calls));
 }
 
-/// Tells the other voters that this node no longer leads. A voter that is not reached notices the silence later.
+/// Tells the other voters that this node no longer leads. A voter that is not reached notices the
+/// silence later.
 pub(super) async fn tell_resigned(node: &Node, calls: &dyn BrokerLink) {
     let tell = |to: VoterId| calls.call_broker(to.broker, ClusterCall::Resigned, TELL_MAX);
     join_all(node.others().into_iter().map(tell)).await;
@@ -49,7 +51,8 @@ async fn send_heartbeats(node: &Node, calls: &dyn BrokerLink) {
         }
         node.review();
         if let Some(vote) = node.leading_vote() {
-            // The heartbeats of `openraft` find the entries that a voter lacks, but wait behind syncs and large entries.
+            // The heartbeats of `openraft` find the entries that a voter lacks, but wait behind
+            // syncs and large entries.
             drop(node.raft.trigger().heartbeat().await);
             let keep_alive = |voter| node.network.keep_alive(voter, vote).boxed();
             messages.extend(node.others().into_iter().map(keep_alive));
@@ -110,8 +113,8 @@ async fn hold_election(node: &Node, voters: &Voters, calls: &dyn BrokerLink) {
     }
 }
 
-/// Asks the other voters before the election. A voter that was cut off would otherwise raise the term again and again, and
-/// depose the leader when it is back.
+/// Asks the other voters before the election. A voter that was cut off would otherwise raise the
+/// term again and again, and depose the leader when it is back.
 async fn is_supported(node: &Node, voters: &Voters, calls: &dyn BrokerLink) -> bool {
     if planted(Defect::ElectWithoutSupport) {
         return true;

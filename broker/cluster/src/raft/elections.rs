@@ -1,7 +1,7 @@
 //! Decides when a voter holds an election, and whether it supports the election of another voter.
 //!
-//! Pure. `openraft` draws its timeout once for each process, so two voters with similar ones can split their votes again
-//! and again. Here each attempt has a delay of its own.
+//! Pure. `openraft` draws its timeout once for each process, so two voters with similar ones can
+//! split their votes again and again. Here each attempt has a delay of its own.
 //!
 //! | the leader | elections |
 //! |---|---|
@@ -9,7 +9,8 @@
 //! | is silent | after [`SILENCE_MAX`] and a random delay |
 //! | has resigned, or has ended: its port refuses connections | as soon as [`LEASE`] has passed, one voter after the other |
 //!
-//! A vote takes two syncs and a round trip, so the delays alone cannot keep two candidates apart. These rules do:
+//! A vote takes two syncs and a round trip, so the delays alone cannot keep two candidates apart.
+//! These rules do:
 //!
 //! | the voter | when another one with an equal log asks for support |
 //! |---|---|
@@ -39,8 +40,8 @@ const TURN: Duration = Duration::from_millis(75);
 /// The time for a supported candidate to sync its own vote and ask for the others.
 const PROMISE: Duration = Duration::from_millis(1_500);
 
-/// The time in which the voter with the first turn refuses to give way: enough for both to open their connections, and
-/// limited, because it may be the voter whose requests get lost.
+/// The time in which the voter with the first turn refuses to give way: enough for both to open
+/// their connections, and limited, because it may be the voter whose requests get lost.
 const INSISTING_MAX: Duration = Duration::from_millis(1_500);
 
 /// The longest time for an election. It usually ends earlier, with the last answer.
@@ -49,8 +50,8 @@ const STANDING_MAX: Duration = Duration::from_secs(10);
 /// The least pause after an election without a result. A random delay is added.
 const RETRY_MIN: Duration = Duration::from_millis(300);
 
-/// The pause after the first requests for support have failed. The leader's last message may have reached the other voters a
-/// little later, and asking again uses up no term.
+/// The pause after the first requests for support have failed. The leader's last message may have
+/// reached the other voters a little later, and asking again uses up no term.
 const ASK_AGAIN: Duration = Duration::from_millis(30);
 
 /// The silence after which this is no longer the likely reason.
@@ -66,8 +67,8 @@ pub(super) struct Elections {
     /// The earliest time of the next election.
     not_before: Monotonic,
     attempt: Attempt,
-    /// Whether this voter has postponed its election since it last asked for support. It does so only once, because the
-    /// candidate may be unable to reach a majority.
+    /// Whether this voter has postponed its election since it last asked for support. It does so
+    /// only once, because the candidate may be unable to reach a majority.
     has_given_way: bool,
 }
 
@@ -112,7 +113,8 @@ impl Elections {
         self.last_message
     }
 
-    /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that are left.
+    /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that
+    /// are left.
     pub(super) fn leader_ended(&mut self, now: Monotonic, turn: u32) {
         if !self.has_ended {
             self.has_ended = true;
@@ -126,10 +128,11 @@ impl Elections {
         now.since(self.last_message) >= SILENCE_MAX
     }
 
-    /// Decides whether this voter supports the election of another one, and if so, postpones its own.
+    /// Decides whether this voter supports the election of another one, and if so, postpones its
+    /// own.
     ///
-    /// A candidate with a shorter log cannot win. But each attempt would use up a term, in which it votes for itself, and so
-    /// keep the voter that can win from getting its vote.
+    /// A candidate with a shorter log cannot win. But each attempt would use up a term, in which it
+    /// votes for itself, and so keep the voter that can win from getting its vote.
     pub(super) fn support(&mut self, now: Monotonic, request: SupportRequest, random: f64) -> bool {
         let SupportRequest { own, theirs, turn } = request;
         let mut has_all = theirs >= own;
@@ -145,7 +148,8 @@ impl Elections {
             return false;
         }
         if !std::mem::replace(&mut self.has_given_way, true) {
-            // Two voters may have given way to each other. Their turns then keep them further apart than a round trip.
+            // Two voters may have given way to each other. Their turns then keep them further apart
+            // than a round trip.
             let delay = PROMISE + DELAY_MAX.mul_f64(f64::from(turn) + random);
             (self.attempt, self.not_before) = (Attempt::Waiting, now.plus(delay));
         }

@@ -20,8 +20,8 @@ use super::snapshot_pieces::{IncomingSnapshot, PieceError, SNAPSHOT_BYTES_MAX};
 use super::types::{Types, failure};
 use crate::metadata::voters::VoterId;
 
-/// The messages that may wait for the node, which stands still while its disk hangs. Further ones are refused. Fewer than a
-/// connection may have in flight, so that other calls still pass.
+/// The messages that may wait for the node, which stands still while its disk hangs. Further ones
+/// are refused. Fewer than a connection may have in flight, so that other calls still pass.
 const WAITING_MAX: usize = 48;
 
 /// Hands messages of other voters to this broker's node.
@@ -69,7 +69,8 @@ impl Inbox {
                 let _waiting = self.admit()?;
                 let response = self.raft.vote(request.try_into()?).await?;
                 if let Some(state) = self.state.as_ref().filter(|_| response.vote_granted) {
-                    // An election of this voter would depose the winner before its first message arrives.
+                    // An election of this voter would depose the winner before its first message
+                    // arrives.
                     state.leader_replaced();
                 }
                 Ok(encode(&VoteReply::from(response)))

@@ -23,16 +23,19 @@ use crate::metadata::voters::{VoterId, Voters};
 /// A write hangs after this time, unless the other voters are slow, too.
 const WRITE_MAX: Duration = Duration::from_secs(2);
 
-/// A write may take this many times as long as the other voters need to sync and answer. It can consist of several syncs.
+/// A write may take this many times as long as the other voters need to sync and answer. It can
+/// consist of several syncs.
 const SLOWER_MAX: u32 = 5;
 
 /// The pause of a leader whose disk hangs.
 pub(super) const HANG_PAUSE: Duration = Duration::from_secs(30);
 
-/// The time without a leader that ends a pause. All voters may have stepped down, or only this one has all entries.
+/// The time without a leader that ends a pause. All voters may have stepped down, or only this one
+/// has all entries.
 const VACANT_MAX: Duration = Duration::from_secs(5);
 
-/// The time in which a leader that has stepped down repeats its notice. A message that was still on its way undoes the notice.
+/// The time in which a leader that has stepped down repeats its notice. A message that was still on
+/// its way undoes the notice.
 const TELLING: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -43,8 +46,8 @@ pub(super) struct Leadership {
     tells_until: Monotonic,
     /// The time at which each other voter last accepted this one as its leader or candidate.
     followed: BTreeMap<VoterId, Monotonic>,
-    /// The times that each other voter took for its last two answers that needed a sync. The shorter counts, so that one
-    /// outlier does not excuse a hang hours later.
+    /// The times that each other voter took for its last two answers that needed a sync. The
+    /// shorter counts, so that one outlier does not excuse a hang hours later.
     stored_in: BTreeMap<VoterId, (Duration, Duration)>,
     /// The last message of another leader, unless it has resigned or may have been replaced since.
     last_message: Option<Monotonic>,
@@ -90,7 +93,8 @@ impl Leadership {
 
     /// Notes for how long the oldest write has been running. Returns whether it has begun to hang.
     ///
-    /// A successor needs a majority of quicker voters. Without them, each leader would step down at its first write.
+    /// A successor needs a majority of quicker voters. Without them, each leader would step down at
+    /// its first write.
     pub(super) fn review_disk(&mut self, writing_for: Duration, voters: &Voters) -> bool {
         let all = voters.all();
         let times = all.iter().filter_map(|voter| self.stored_in.get(voter));
@@ -101,7 +105,8 @@ impl Leadership {
         !std::mem::replace(&mut self.hangs, hangs) && hangs
     }
 
-    /// Notes that `voter` has accepted a request. `stored_in` is the time of an answer that needed a sync.
+    /// Notes that `voter` has accepted a request. `stored_in` is the time of an answer that needed
+    /// a sync.
     pub(super) fn followed(&mut self, voter: VoterId, now: Monotonic, stored_in: Option<Duration>) {
         self.followed.insert(voter, now);
         if let Some(time) = stored_in {
@@ -120,7 +125,8 @@ impl Leadership {
         self.last_message = Some(now);
     }
 
-    /// Notes that the leader has resigned, has ended, or has a successor, so that its silence means nothing.
+    /// Notes that the leader has resigned, has ended, or has a successor, so that its silence means
+    /// nothing.
     pub(super) const fn forget_leader(&mut self) {
         self.last_message = None;
     }
@@ -132,7 +138,8 @@ impl Leadership {
         self.stored_in.clear();
     }
 
-    /// The time since the last message of the leader that this voter has replaced; zero if that is unknown.
+    /// The time since the last message of the leader that this voter has replaced; zero if that is
+    /// unknown.
     pub(super) fn leader_silence(&self, now: Monotonic) -> Duration {
         self.silent_since.map_or(Duration::ZERO, |since| now.since(since))
     }

@@ -1,6 +1,7 @@
 //! The content of a voter's log: its vote, and the entries after the last purged one.
 //!
-//! Pure. The file is a sequence of [`Item`]s, each of which changes the content, live and when the file is read.
+//! Pure. The file is a sequence of [`Item`]s, each of which changes the content, live and when the
+//! file is read.
 
 use std::collections::VecDeque;
 use std::ops::RangeBounds;
@@ -74,8 +75,8 @@ impl LogContent {
             }
             Item::PurgedUpTo(id) => {
                 self.purged = self.purged.max(Some(id));
-                // Also removes later entries of an earlier leader: they do not follow the purged one, if that came with a
-                // snapshot.
+                // Also removes later entries of an earlier leader: they do not follow the purged
+                // one, if that came with a snapshot.
                 while let Some(first) = self.entries.pop_front_if(|first| first.log_id <= id) {
                     self.bytes -= bytes_of(&first);
                 }

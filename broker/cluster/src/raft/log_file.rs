@@ -1,6 +1,7 @@
 //! The file `metadata/raft/voter.log`, which contains the log of a voter.
 //!
-//! Changes are appended. Once most of the file is obsolete, it is written anew under a temporary name, synced, and renamed.
+//! Changes are appended. Once most of the file is obsolete, it is written anew under a temporary
+//! name, synced, and renamed.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -34,8 +35,8 @@ pub fn has_vote(files: &dyn FileSystem, metadata: &Path) -> bool {
     files.exists(&metadata.join(FOLDER).join(FILE))
 }
 
-/// Checks that the log of a voter, if there is one, is intact and continues `copy`, and that the two
-/// have all entries up to `synced`. An empty folder passes, because it belongs to no voter.
+/// Checks that the log of a voter, if there is one, is intact and continues `copy`, and that the
+/// two have all entries up to `synced`. An empty folder passes, because it belongs to no voter.
 pub fn check_folder(
     files: &Arc<dyn FileSystem>,
     metadata: &Path,
@@ -56,8 +57,8 @@ pub fn check_folder(
     Ok(())
 }
 
-/// Appends the entries in the log of a voter to its copy of the metadata. A majority may have confirmed them, although this
-/// broker has not learnt of it.
+/// Appends the entries in the log of a voter to its copy of the metadata. A majority may have
+/// confirmed them, although this broker has not learnt of it.
 pub fn take_over_entries(
     files: &Arc<dyn FileSystem>,
     metadata: &Path,
@@ -75,7 +76,8 @@ pub fn take_over_entries(
     copy.append_entries(&entries, &mut Vec::new())
 }
 
-/// Removes the log of a voter from the folder `metadata`. The broker then no longer takes part in votes.
+/// Removes the log of a voter from the folder `metadata`. The broker then no longer takes part in
+/// votes.
 pub fn forget_vote(files: &dyn FileSystem, metadata: &Path) -> Result<(), MetadataLogError> {
     let folder = metadata.join(FOLDER);
     let path = folder.join(FILE);
@@ -99,7 +101,8 @@ pub(super) struct LogFile {
 }
 
 impl LogFile {
-    /// Opens the log of a voter, if there is one. A torn tail is truncated. Damage is an error, and nothing is changed.
+    /// Opens the log of a voter, if there is one. A torn tail is truncated. Damage is an error, and
+    /// nothing is changed.
     pub(super) fn open(
         files: &Arc<dyn FileSystem>,
         metadata: &Path,
@@ -111,7 +114,8 @@ impl LogFile {
         }
         let bytes = Bytes::from(io(&path, "read", files.read_small(&path, usize::MAX))?);
         let found = log_items::decode(&bytes).map_err(|error| refuse(&folder, &path, error))?;
-        // A process that was killed between a rename and the sync of the folder may have left the names only in the cache.
+        // A process that was killed between a rename and the sync of the folder may have left the
+        // names only in the cache.
         log_folder::make(files.as_ref(), &folder)?;
         io(&folder, "sync the names in", files.sync_folder(&folder))?;
         let file = io(&path, "open", files.open(&path))?;
@@ -153,14 +157,16 @@ impl LogFile {
         end >= self.renew_at && end > 2 * content.bytes() + OBSOLETE_BYTES_MIN
     }
 
-    /// Writes items and syncs them. After [`MetadataLogError::Full`] the caller may try again. Every other error is final.
+    /// Writes items and syncs them. After [`MetadataLogError::Full`] the caller may try again.
+    /// Every other error is final.
     pub(super) fn append(&mut self, items: &[Item]) -> Result<(), MetadataLogError> {
         self.file.append(&encode_write(self.writes + 1, items))?;
         self.writes += 1;
         Ok(())
     }
 
-    /// Replaces the file by one with this content. After [`MetadataLogError::Full`] the existing one is still valid.
+    /// Replaces the file by one with this content. After [`MetadataLogError::Full`] the existing
+    /// one is still valid.
     pub(super) fn renew(&mut self, content: &LogContent) -> Result<(), MetadataLogError> {
         match write_whole(self.files.as_ref(), &self.folder, self.voter, content) {
             Ok((file, writes)) => {

@@ -1,7 +1,7 @@
 //! The encoding of a voter's log. Pure.
 //!
-//! The file consists of a head with the voter's id, and of writes. Each write contains the items that were synced together, so
-//! that a crash can tear only the last one.
+//! The file consists of a head with the voter's id, and of writes. Each write contains the items
+//! that were synced together, so that a crash can tear only the last one.
 
 use std::ops::Range;
 

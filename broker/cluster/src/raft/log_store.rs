@@ -22,11 +22,12 @@ use crate::log::metadata_log::MetadataLogError;
 use crate::metadata::entry_id::{EntryId, LastEntry, Term};
 use crate::metadata::voters::VoterId;
 
-/// The maximum size of the entries in one message to another voter, unless a single entry is larger.
+/// The maximum size of the entries in one message to another voter, unless a single entry is
+/// larger.
 const MESSAGE_BYTES_MAX: u64 = 1024 * 1024;
 
-/// The vote of this broker, and the entries that its copy of the metadata may lack. Clones share the log, which is closed with
-/// the last of them.
+/// The vote of this broker, and the entries that its copy of the metadata may lack. Clones share
+/// the log, which is closed with the last of them.
 #[derive(Clone, Debug)]
 pub struct RaftLog {
     voter: VoterId,
@@ -43,7 +44,8 @@ impl RaftLog {
         found.map(|(file, content)| Self::start(file, content)).transpose()
     }
 
-    /// Creates the log of `voter`, whose copy of the metadata ends with `last`. Replaces that of a former voter on this broker.
+    /// Creates the log of `voter`, whose copy of the metadata ends with `last`. Replaces that of a
+    /// former voter on this broker.
     pub fn create(
         files: &Arc<dyn FileSystem>,
         metadata: &Path,
@@ -51,7 +53,8 @@ impl RaftLog {
         last: EntryId,
     ) -> Result<Self, MetadataLogError> {
         let mut content = LogContent::default();
-        // The broker that kept the metadata alone was the leader of the last term. Elections use later ones.
+        // The broker that kept the metadata alone was the leader of the last term. Elections use
+        // later ones.
         let leader_id = LeaderId { term: last.term.get(), voted_for: None };
         let vote = (last.term > Term::default()).then_some(Vote { leader_id, committed: false });
         let purged = log_id(last).map(Item::PurgedUpTo);
@@ -65,16 +68,18 @@ impl RaftLog {
         self.voter
     }
 
-    /// Ends the term that this voter led before its restart; its vote in that term stays. If its disk is an older copy, it
-    /// would otherwise write other entries under the ids of those that it has lost.
+    /// Ends the term that this voter led before its restart; its vote in that term stays. If its
+    /// disk is an older copy, it would otherwise write other entries under the ids of those that it
+    /// has lost.
     pub(super) async fn end_leadership(&self) -> Result<(), AnyError> {
         let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == Some(self.voter);
         let Some(vote) = self.vote().filter(is_own) else { return Ok(()) };
         self.change(Item::Vote(Vote { committed: false, ..vote })).await
     }
 
-    /// Raises the vote to `term`, that of the last committed entry. If this log is an older copy, the voter would otherwise
-    /// confirm the entries of a deposed leader. It cannot vote twice in that term: every candidate lacks the entry.
+    /// Raises the vote to `term`, that of the last committed entry. If this log is an older copy,
+    /// the voter would otherwise confirm the entries of a deposed leader. It cannot vote twice in
+    /// that term: every candidate lacks the entry.
     pub async fn raise_term(&self, term: Term) -> Result<(), AnyError> {
         if self.vote().map_or(0, |vote| vote.leader_id.term) >= term.get() {
             return Ok(());
@@ -103,7 +108,8 @@ impl RaftLog {
         self.writer.read(LogContent::last).map(last).unwrap_or_default()
     }
 
-    /// Treats a full disk as an error from now on. Call this before stopping Raft, which otherwise waits until there is space.
+    /// Treats a full disk as an error from now on. Call this before stopping Raft, which otherwise
+    /// waits until there is space.
     pub fn fail_if_full(&self) {
         self.writer.fail_if_full();
     }

@@ -1,9 +1,11 @@
 //! The thread that writes a voter's log, and the content that all others read.
 //!
-//! A change can be read as soon as it is submitted, and is confirmed after its sync. Changes that wait are synced together.
-//! Raft waits for each change before it submits the next one, so the queue stays short.
+//! A change can be read as soon as it is submitted, and is confirmed after its sync. Changes that
+//! wait are synced together. Raft waits for each change before it submits the next one, so the
+//! queue stays short.
 //!
-//! Raft never recovers from an error of its log. So a full disk is none: the thread waits until there is space.
+//! Raft never recovers from an error of its log. So a full disk is none: the thread waits until
+//! there is space.
 
 use std::fmt;
 use std::io;
@@ -56,7 +58,8 @@ struct Shared {
     writes: Operations,
 }
 
-/// Ends the thread when it is dropped. This waits for a running sync, so that the file can be opened again afterwards.
+/// Ends the thread when it is dropped. This waits for a running sync, so that the file can be
+/// opened again afterwards.
 pub(super) struct LogWriter {
     shared: Arc<Shared>,
     thread: Option<JoinHandle<()>>,
@@ -141,8 +144,8 @@ impl Shared {
         }
     }
 
-    /// Waits for changes. Returns `None` if the log is closed. Returns the whole content, too, if the file should be written
-    /// anew. It includes the changes.
+    /// Waits for changes. Returns `None` if the log is closed. Returns the whole content, too, if
+    /// the file should be written anew. It includes the changes.
     fn next(&self, file: &LogFile) -> Option<(Vec<Submission>, Option<LogContent>)> {
         let state = self.state.locked();
         let is_idle = |state: &mut State| state.waiting.is_empty() && !state.is_closing;

@@ -1,7 +1,8 @@
-//! The messages between voters, in our own encoding, and their conversion from and to the types of `openraft`.
+//! The messages between voters, in our own encoding, and their conversion from and to the types of
+//! `openraft`.
 //!
-//! Values that `openraft` does not expect from a voter cannot be encoded, or are refused: requests of a leader name it,
-//! and entries have no index, because each follows the previous one.
+//! Values that `openraft` does not expect from a voter cannot be encoded, or are refused: requests
+//! of a leader name it, and entries have no index, because each follows the previous one.
 
 #![expect(unreachable_pub, reason = "the macros declare all encoded types as public")]
 
@@ -18,8 +19,8 @@ use crate::metadata::field::{Field, fields, variants};
 use crate::metadata::record::QUORUM_SINCE;
 use crate::metadata::voters::{VoterId, Voters};
 
-/// The metadata version in which messages are encoded: the first one with voters, which all voters can read. A later one
-/// may only be sent once all of them support it.
+/// The metadata version in which messages are encoded: the first one with voters, which all voters
+/// can read. A later one may only be sent once all of them support it.
 const VERSION: u16 = QUORUM_SINCE;
 
 variants! {
@@ -72,8 +73,8 @@ variants! {
     }
 
     pub enum EntryContent {
-        /// Changes nothing. Each new leader appends one, because it can only commit earlier entries together with one
-        /// of its own term.
+        /// Changes nothing. Each new leader appends one, because it can only commit earlier entries
+        /// together with one of its own term.
         Blank = 1,
         Change {
             change: Bytes,
@@ -121,11 +122,13 @@ fields! {
         pub last: LogPosition,
     }
 
-    /// A part of a snapshot. The parts are sent in order, each after the response to the previous one.
+    /// A part of a snapshot. The parts are sent in order, each after the response to the previous
+    /// one.
     pub struct SnapshotPiece {
         pub term: Term,
         pub leader: VoterId,
-        /// A random number for each attempt to send a snapshot, so that parts of two snapshots are never combined.
+        /// A random number for each attempt to send a snapshot, so that parts of two snapshots are
+        /// never combined.
         pub transfer: u64,
         /// The position of the first byte in the snapshot.
         pub from: u64,

@@ -1,13 +1,14 @@
 //! The quorum of voters: a majority of them stores each metadata entry before it counts.
 //!
-//! `openraft` elects the leader and commits entries. Around it are ours: the log and the vote on disk (`log_store`), the
-//! messages between voters (`messages`, `snapshot_pieces`), which leave through `network` and arrive in `inbox`, and the
-//! decisions when to hold an election (`elections`) and whether to lead (`leadership`), which `campaign` carries out. `node`
-//! ties them together.
+//! `openraft` elects the leader and commits entries. Around it are ours: the log and the vote on
+//! disk (`log_store`), the messages between voters (`messages`, `snapshot_pieces`), which leave
+//! through `network` and arrive in `inbox`, and the decisions when to hold an election
+//! (`elections`) and whether to lead (`leadership`), which `campaign` carries out. `node` ties them
+//! together.
 //!
-//! Each voter applies committed entries to the same files in which an observer keeps its copy (`state_machine`). So the
-//! folder `metadata/` reads the same on every broker: a broker becomes a voter, is recovered and is upgraded with the copy
-//! that it has.
+//! Each voter applies committed entries to the same files in which an observer keeps its copy
+//! (`state_machine`). So the folder `metadata/` reads the same on every broker: a broker becomes a
+//! voter, is recovered and is upgraded with the copy that it has.
 //!
 //! Raft counts entries from 0, the metadata log from 1; `types` converts between them.
 //!

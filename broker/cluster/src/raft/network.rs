@@ -30,22 +30,27 @@ use crate::metadata::voters::VoterId;
 /// The largest changes in one request, in bytes; a single larger one is still sent.
 const ENTRIES_BYTES_MAX: usize = 256 * 1024;
 
-/// The time for another voter to sync a vote or entries, and to answer. The link notices a voter that is gone much sooner.
+/// The time for another voter to sync a vote or entries, and to answer. The link notices a voter
+/// that is gone much sooner.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Up to this size of the changes, the time of an answer depends on the voter's disk and not on the bandwidth.
+/// Up to this size of the changes, the time of an answer depends on the voter's disk and not on the
+/// bandwidth.
 const TIMED_BYTES_MAX: usize = 4 * 1024;
 
-/// The time for a response to a piece of a snapshot. After the last piece the receiver stores the snapshot on its disk.
+/// The time for a response to a piece of a snapshot. After the last piece the receiver stores the
+/// snapshot on its disk.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The pauses after a voter was unreachable. The longest pause is the longest delay until a returned voter is found.
+/// The pauses after a voter was unreachable. The longest pause is the longest delay until a
+/// returned voter is found.
 const PAUSES: Pauses = Pauses::from_millis(50, 500);
 
 /// Sends messages to voters. The implementation knows their addresses.
 pub trait VoterLink: Debug + Send + Sync + 'static {
-    /// Sends an encoded message to a voter and returns its encoded response. Ends by the timeout, to which a large message
-    /// adds the time of its transfer. Small messages do not wait behind a large one.
+    /// Sends an encoded message to a voter and returns its encoded response. Ends by the timeout,
+    /// to which a large message adds the time of its transfer. Small messages do not wait behind a
+    /// large one.
     fn send(
         &self,
         to: VoterId,
@@ -201,7 +206,8 @@ impl RaftNetwork<Types> for RemoteVoter {
         response.map_err(|error| failure(&error))
     }
 
-    /// Sends the pieces of the snapshot. The timeout in the option is meant for `openraft`'s own way of sending them.
+    /// Sends the pieces of the snapshot. The timeout in the option is meant for `openraft`'s own
+    /// way of sending them.
     async fn full_snapshot(
         &mut self,
         vote: Vote<VoterId>,
@@ -220,7 +226,8 @@ impl RaftNetwork<Types> for RemoteVoter {
     }
 }
 
-/// Removes the entries that do not fit into one request. Returns the last one that remains, if others were removed.
+/// Removes the entries that do not fit into one request. Returns the last one that remains, if
+/// others were removed.
 fn limit(entries: &mut Vec<Entry<Types>>) -> Option<LogId> {
     let mut bytes = 0;
     let fits = |entry: &&Entry<Types>| {
@@ -242,8 +249,9 @@ fn change_bytes(entry: &Entry<Types>) -> usize {
     }
 }
 
-/// The error for `openraft`. After a timeout it calls the voter again at once, because the voter may only be busy, and the
-/// timeout was pause enough. After all other errors it pauses, because they can follow one another without any delay.
+/// The error for `openraft`. After a timeout it calls the voter again at once, because the voter
+/// may only be busy, and the timeout was pause enough. After all other errors it pauses, because
+/// they can follow one another without any delay.
 fn failure<E: From<NetworkError> + From<Unreachable>>(error: &PeerError) -> E {
     if matches!(error, PeerError::TimedOut { .. }) {
         NetworkError::new(error).into()

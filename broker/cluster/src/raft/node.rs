@@ -66,8 +66,8 @@ impl Node {
 
     /// The vote with which this node leads the voters, as far as it knows.
     ///
-    /// The log has that vote from the moment of the win. The metrics show the win only after two more syncs, in which the
-    /// other voters would begin the next election.
+    /// The log has that vote from the moment of the win. The metrics show the win only after two
+    /// more syncs, in which the other voters would begin the next election.
     pub(super) fn leading_vote(&self) -> Option<Vote> {
         let state = self.raft.metrics().borrow().state;
         let is_voter = !matches!(state, ServerState::Learner | ServerState::Shutdown);
@@ -86,8 +86,8 @@ impl Node {
         self.leads() && self.state.leadership().is_followed(self.voter, &voters, now)
     }
 
-    /// Whether this node may lead. A node that may not sends no heartbeats, so that the others elect another leader. It still
-    /// votes and stores entries, unless Raft has failed.
+    /// Whether this node may lead. A node that may not sends no heartbeats, so that the others
+    /// elect another leader. It still votes and stores entries, unless Raft has failed.
     pub(super) fn may_lead(&self) -> bool {
         failure(&self.raft).is_none()
             && !self.copy_writes.is_full()
@@ -109,7 +109,8 @@ impl Node {
         }
     }
 
-    /// Stops leading, and holds no election during `pause`. Does nothing if there is no other voter.
+    /// Stops leading, and holds no election during `pause`. Does nothing if there is no other
+    /// voter.
     pub(super) fn step_down(&self, pause: Duration) {
         self.pause(pause, self.leads());
     }
@@ -143,7 +144,8 @@ impl Node {
         log.max(self.copy_writes.running_for(now))
     }
 
-    /// The voters that Raft counts: those in the last entry that names any, even if it is not committed yet.
+    /// The voters that Raft counts: those in the last entry that names any, even if it is not
+    /// committed yet.
     pub(super) fn voters(&self) -> Voters {
         let named = Arc::clone(&self.raft.metrics().borrow().membership_config);
         named.log_id().map(|by| voters(&by, named.membership())).unwrap_or_default()
@@ -155,7 +157,8 @@ impl Node {
     }
 }
 
-/// `campaign` sends heartbeats and holds elections, and `network` has the timeouts. Of the times here, only the lease counts.
+/// `campaign` sends heartbeats and holds elections, and `network` has the timeouts. Of the times
+/// here, only the lease counts.
 fn config(entries_kept: u64) -> Config {
     let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
     Config {

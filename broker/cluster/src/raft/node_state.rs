@@ -70,14 +70,16 @@ impl NodeState {
         self.leadership().forget_leader();
     }
 
-    /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that are left.
+    /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that
+    /// are left.
     pub(super) fn leader_ended(&self, turn: u32) {
         self.elections().leader_ended(self.now(), turn);
         self.leadership().forget_leader();
         self.hastened.notify_one();
     }
 
-    /// Notes that `voter` has accepted a request. `stored_in` is the time of an answer that needed a sync.
+    /// Notes that `voter` has accepted a request. `stored_in` is the time of an answer that needed
+    /// a sync.
     pub(super) fn followed(&self, voter: VoterId, stored_in: Option<Duration>) {
         self.leadership().followed(voter, self.now(), stored_in);
     }

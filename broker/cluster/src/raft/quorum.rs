@@ -30,11 +30,13 @@ use crate::metadata::record::VotersChanged;
 use crate::metadata::voters::{VoterId, Voters};
 use crate::peers::BrokerLink;
 
-/// The time for a majority that answers to store an entry, which may be large and have a slow link ahead of it. Meanwhile the
-/// metadata thread does nothing else. Proposing the change again would only add another entry behind the first one.
+/// The time for a majority that answers to store an entry, which may be large and have a slow link
+/// ahead of it. Meanwhile the metadata thread does nothing else. Proposing the change again would
+/// only add another entry behind the first one.
 const COMMIT_MAX: Duration = Duration::from_mins(15);
 
-/// The time for a majority to confirm the leader, and for the leader to apply the entries that are committed.
+/// The time for a majority to confirm the leader, and for the leader to apply the entries that are
+/// committed.
 const CONFIRM_MAX: Duration = Duration::from_secs(5);
 
 /// The time for new voters to receive all entries. The change is then tried again.
@@ -102,7 +104,8 @@ impl Quorum {
             voter = image.voters().of(options.broker).or(voter);
         }
         match voter {
-            // This broker stopped between the two steps of `become_first_voter`. Nobody has voted yet.
+            // This broker stopped between the two steps of `become_first_voter`. Nobody has voted
+            // yet.
             Some(voter) if voter.broker == options.broker => self.create(voter).await,
             _ => Ok(()),
         }
@@ -122,7 +125,8 @@ impl Quorum {
         self.node().map(|node| node.voter)
     }
 
-    /// Makes this broker ready to vote: creates a node at the position of its copy, unless it has one.
+    /// Makes this broker ready to vote: creates a node at the position of its copy, unless it has
+    /// one.
     pub async fn prepare(&self) -> Result<VoterId, QuorumError> {
         let _creating = self.shared.creating.lock().await;
         if let Some(voter) = self.voter() {
@@ -133,7 +137,8 @@ impl Quorum {
         Ok(voter)
     }
 
-    /// On the broker that keeps the metadata alone: makes it the only voter of a quorum, to which others can be added.
+    /// On the broker that keeps the metadata alone: makes it the only voter of a quorum, to which
+    /// others can be added.
     pub async fn become_first_voter(&self) -> Result<(), QuorumError> {
         let _creating = self.shared.creating.lock().await;
         let broker = self.shared.options.broker;
@@ -160,7 +165,8 @@ impl Quorum {
         }
     }
 
-    /// Replaces the voters. Brokers that are new receive all entries first. Only the leader can do this.
+    /// Replaces the voters. Brokers that are new receive all entries first. Only the leader can do
+    /// this.
     pub async fn change_voters(&self, wanted: BTreeSet<VoterId>) -> Result<(), QuorumError> {
         let changed = tokio::time::timeout(CHANGE_MAX, self.change_all(wanted)).await;
         changed
@@ -170,7 +176,8 @@ impl Quorum {
     async fn change_all(&self, wanted: BTreeSet<VoterId>) -> Result<(), QuorumError> {
         let Some(node) = self.node() else { return Err(MetadataLogError::NotLeader.into()) };
         let known = node.voters();
-        // A leader that has removed itself steps down only at its next tick. Raft would accept another change, and then fail.
+        // A leader that has removed itself steps down only at its next tick. Raft would accept
+        // another change, and then fail.
         let mut has_left = !known.all().contains(&node.voter);
         if planted(Defect::LeaverChangesVoters) {
             has_left = false;
@@ -220,8 +227,8 @@ impl Quorum {
         }
     }
 
-    /// Asks a majority of the voters whether this broker still leads them. Afterwards its image includes every entry that was
-    /// committed before the call.
+    /// Asks a majority of the voters whether this broker still leads them. Afterwards its image
+    /// includes every entry that was committed before the call.
     pub async fn confirm(&self) -> Result<(), MetadataLogError> {
         if !self.is_in_charge() {
             return Ok(());
@@ -259,7 +266,8 @@ impl Quorum {
         node.inbox.receive(message).await.map_err(|error| error.to_string())
     }
 
-    /// Whether this broker is the voter `to`, and supports the election of a candidate whose log ends with `last`.
+    /// Whether this broker is the voter `to`, and supports the election of a candidate whose log
+    /// ends with `last`.
     pub fn supports_election(&self, to: VoterId, last: LastEntry) -> bool {
         let Some(node) = self.node().filter(|node| node.voter == to) else { return false };
         let Some(own) = node.state.log(RaftLog::last).filter(|_| !node.leads_majority()) else {
@@ -287,17 +295,18 @@ impl Quorum {
         campaign::tell_resigned(&node, self.shared.options.calls.as_ref()).await;
     }
 
-    /// Stops leading at once, has the other voters told, and holds no election during `pause`. This broker still votes and
-    /// stores entries. The pause ends early if no voter leads for some seconds; if none was elected, this broker then leads
-    /// on in the same term. Does nothing on a sole voter.
+    /// Stops leading at once, has the other voters told, and holds no election during `pause`. This
+    /// broker still votes and stores entries. The pause ends early if no voter leads for some
+    /// seconds; if none was elected, this broker then leads on in the same term. Does nothing on a
+    /// sole voter.
     pub fn step_down(&self, pause: Duration) {
         if let Some(node) = self.node() {
             node.step_down(pause);
         }
     }
 
-    /// The time since the last message of the leader that this broker has replaced. Zero if that is unknown, or if that leader
-    /// has resigned or is known to have ended.
+    /// The time since the last message of the leader that this broker has replaced. Zero if that is
+    /// unknown, or if that leader has resigned or is known to have ended.
     pub fn leader_silence(&self) -> Duration {
         let silence = |node: Arc<Node>| node.state.leadership().leader_silence(node.state.now());
         self.node().map(silence).unwrap_or_default()
@@ -318,7 +327,8 @@ impl Quorum {
         u32::try_from(others.take_while(|voter| **voter != own).count()).unwrap_or(u32::MAX)
     }
 
-    /// Sends the leader's heartbeats, and holds elections when they are due. Runs as long as the broker.
+    /// Sends the leader's heartbeats, and holds elections when they are due. Runs as long as the
+    /// broker.
     pub async fn hold_elections(&self) {
         let node = self.started_node().await;
         campaign::run(&node, self.shared.options.calls.as_ref()).await;

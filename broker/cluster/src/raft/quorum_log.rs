@@ -1,4 +1,5 @@
-//! The metadata log of a broker: written directly while one broker keeps the metadata, through Raft once a quorum does.
+//! The metadata log of a broker: written directly while one broker keeps the metadata, through Raft
+//! once a quorum does.
 
 use std::sync::Arc;
 
@@ -42,7 +43,8 @@ impl MetadataLog for QuorumLog {
     fn propose(&mut self, proposal: Proposal<'_>) -> Result<MetadataIndex, MetadataLogError> {
         let change = {
             let mut copy = self.quorum.copy();
-            // Decided under the lock: after the first voter is named, nothing is written directly any more.
+            // Decided under the lock: after the first voter is named, nothing is written directly
+            // any more.
             let image = copy.image();
             let mut writes_alone = !image.voters().is_quorum();
             if planted(Defect::FenceWithoutMajority) {
@@ -50,7 +52,8 @@ impl MetadataLog for QuorumLog {
                     writes_alone || (self.quorum.leads() && !self.quorum.leads_majority());
             }
             if writes_alone {
-                // A former controller may have copied that the cluster was recovered without its voters.
+                // A former controller may have copied that the cluster was recovered without its
+                // voters.
                 let keepers = [BrokerId::NONE, self.quorum.broker()];
                 if !keepers.contains(&image.controller()) {
                     return Err(MetadataLogError::NotLeader);

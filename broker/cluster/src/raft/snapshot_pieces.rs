@@ -1,4 +1,5 @@
-//! Snapshots on their way between voters: divided into pieces by the leader, and combined again by the receiver.
+//! Snapshots on their way between voters: divided into pieces by the leader, and combined again by
+//! the receiver.
 
 use bytes::{Bytes, BytesMut};
 use openraft::{Snapshot, Vote};
@@ -61,8 +62,9 @@ impl IncomingSnapshot {
         Self { bytes_max, transfer: 0, bytes: BytesMut::new() }
     }
 
-    /// Adds a piece. Returns the whole snapshot after the last one. A first piece replaces everything that has arrived
-    /// before: its sender has given up the earlier attempt, or another leader has been elected.
+    /// Adds a piece. Returns the whole snapshot after the last one. A first piece replaces
+    /// everything that has arrived before: its sender has given up the earlier attempt, or another
+    /// leader has been elected.
     pub(super) fn add(&mut self, piece: &SnapshotPiece) -> Result<Option<Bytes>, PieceError> {
         if piece.from == 0 {
             *self = Self { transfer: piece.transfer, ..Self::new(self.bytes_max) };

@@ -1,7 +1,8 @@
 //! Appends committed entries to the copy of the metadata, as `openraft`'s state machine.
 //!
-//! The copy is durable before `openraft` learns that entries are applied, so Raft's log can forget them, and snapshots are
-//! made from the image and kept only in memory. A full disk delays entries; it does not stop the voter.
+//! The copy is durable before `openraft` learns that entries are applied, so Raft's log can forget
+//! them, and snapshots are made from the image and kept only in memory. A full disk delays entries;
+//! it does not stop the voter.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -32,8 +33,8 @@ const SPACE_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub struct CommittedEntries {
     copy: Arc<Mutex<FileMetadataLog>>,
-    /// The last state that Raft has seen. Until this broker votes, it also copies entries from the controller, so that the copy
-    /// may be ahead of what Raft knows as committed.
+    /// The last state that Raft has seen. Until this broker votes, it also copies entries from the
+    /// controller, so that the copy may be ahead of what Raft knows as committed.
     seen: Arc<Mutex<(Arc<Image>, EntryId)>>,
     /// The newest snapshot. Raft asks for it before each attempt to reach a voter that is down.
     snapshot: Arc<Mutex<Option<Snapshot<Types>>>>,

@@ -27,8 +27,8 @@ impl openraft::RaftTypeConfig for Types {
     type Responder = openraft::impls::OneshotResponder<Self>;
 }
 
-/// The reason for which Raft's task has ended, if it has. A panic leaves the last metrics as they were, and only closes their
-/// channel.
+/// The reason for which Raft's task has ended, if it has. A panic leaves the last metrics as they
+/// were, and only closes their channel.
 pub(super) fn failure(raft: &Raft<Types>) -> Option<Fatal<VoterId>> {
     let metrics = raft.metrics();
     let has_ended = metrics.has_changed().is_err();
@@ -36,7 +36,8 @@ pub(super) fn failure(raft: &Raft<Types>) -> Option<Fatal<VoterId>> {
     reported.or(has_ended.then_some(Fatal::Panicked))
 }
 
-/// A proposed change: the content of a metadata entry after its index and term, which are known once Raft appends it.
+/// A proposed change: the content of a metadata entry after its index and term, which are known
+/// once Raft appends it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Change(pub Bytes);
 
@@ -47,7 +48,8 @@ pub enum Applied {
     Changed(MetadataIndex),
     /// All brokers skip it, because another entry had changed the image since it was planned.
     Superseded,
-    /// All brokers skip it, because it does not fit the image. The leader that proposed it has a bug.
+    /// All brokers skip it, because it does not fit the image. The leader that proposed it has a
+    /// bug.
     Misfit { index: MetadataIndex, source: ReplayError },
 }
 

@@ -1,4 +1,5 @@
-//! Committed entries that are not applied: all copies skip them alike, and stop at those of a later release.
+//! Committed entries that are not applied: all copies skip them alike, and stop at those of a later
+//! release.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

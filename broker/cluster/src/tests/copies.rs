@@ -1,5 +1,6 @@
-//! A controller and two observers with simulated disks, under random requests, power failures, kills and failed syncs.
-//! Each image of an observer existed on the controller, and every restart leads to the same bytes.
+//! A controller and two observers with simulated disks, under random requests, power failures,
+//! kills and failed syncs. Each image of an observer existed on the controller, and every restart
+//! leads to the same bytes.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -42,7 +43,8 @@ fn open(disk: &SimDisk) -> Result<FileMetadataLog, MetadataLogError> {
     FileMetadataLog::open(Arc::new(disk.clone()), options)
 }
 
-/// Kills the process or cuts the power, and starts again. Planned faults may affect the first start.
+/// Kills the process or cuts the power, and starts again. Planned faults may affect the first
+/// start.
 fn restart(disk: &SimDisk, rng: &mut Rng) -> FileMetadataLog {
     if rng.bool() {
         disk.kill();

@@ -1,4 +1,5 @@
-//! The controller without its thread: plans requests, commits them to the log, and remembers the results.
+//! The controller without its thread: plans requests, commits them to the log, and remembers the
+//! results.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -22,14 +23,14 @@ use crate::request::{ControllerRequest, ControllerResponse};
 /// The number of results that are remembered. A broker repeats a request within seconds.
 const RESULTS_MAX: usize = 1_024;
 
-/// The controller of the cluster, based on its metadata log. Synchronous: blocks during syncs of the log. Does not read
-/// a clock.
+/// The controller of the cluster, based on its metadata log. Synchronous: blocks during syncs of
+/// the log. Does not read a clock.
 pub struct ControllerCore {
     rules: Rules,
     log: Box<dyn MetadataLog>,
     random: Box<dyn FnMut() -> u128 + Send>,
-    /// The results of recent requests. Includes refusals and responses to requests that changed nothing; the image
-    /// stores only the others.
+    /// The results of recent requests. Includes refusals and responses to requests that changed
+    /// nothing; the image stores only the others.
     results: BTreeMap<RequestId, RequestResult>,
     /// The term of the image when they were remembered.
     term: Term,
@@ -58,7 +59,8 @@ impl ControllerCore {
         self.log.last()
     }
 
-    /// Plans a request and commits its changes. A repeated request gets the result of the first one.
+    /// Plans a request and commits its changes. A repeated request gets the result of the first
+    /// one.
     pub fn execute(
         &mut self,
         id: RequestId,
@@ -118,7 +120,8 @@ impl ControllerCore {
         image: &Image,
     ) -> (Vec<RequestResult>, Vec<Record>) {
         if std::mem::replace(&mut self.term, image.term()) != image.term() {
-            // Another controller may have executed requests that were refused here. The image has its responses.
+            // Another controller may have executed requests that were refused here. The image has
+            // its responses.
             self.results.clear();
             self.order.clear();
         }
@@ -144,8 +147,8 @@ impl ControllerCore {
         self.log.read_after(position, bytes_max)
     }
 
-    /// Stores a part of the controller's log, if this log is a copy, and returns the new position. Without a part, only
-    /// returns the position.
+    /// Stores a part of the controller's log, if this log is a copy, and returns the new position.
+    /// Without a part, only returns the position.
     pub fn take_over(
         &mut self,
         part: Option<MetadataPart>,

@@ -1,4 +1,5 @@
-//! Tests the metadata log and its quorum, without sockets. Each module says what it proves, and how.
+//! Tests the metadata log and its quorum, without sockets. Each module says what it proves, and
+//! how.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -25,8 +25,8 @@ pub trait Assignor: Debug + Send + Sync {
     /// The name by which members select it.
     fn name(&self) -> &'static str;
 
-    /// Returns the new target of each candidate, in their order. `topics` contains the number of partitions of each
-    /// topic that has a subscriber.
+    /// Returns the new target of each candidate, in their order. `topics` contains the number of
+    /// partitions of each topic that has a subscriber.
     fn assign(
         &self,
         candidates: &[Candidate<'_>],

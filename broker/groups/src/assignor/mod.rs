@@ -1,7 +1,7 @@
 //! Assignors distribute the partitions of topics among the members that are subscribed to them.
 //!
-//! Invariants: each partition of a subscribed topic is assigned to exactly one subscriber; equal inputs have equal
-//! outputs; if nothing has changed, the assignment remains the same.
+//! Invariants: each partition of a subscribed topic is assigned to exactly one subscriber; equal
+//! inputs have equal outputs; if nothing has changed, the assignment remains the same.
 
 mod choice;
 mod cohorts;

@@ -1,5 +1,5 @@
-//! Assigns consecutive partitions of each topic to each member. Partitions with the same number in several topics go to
-//! the same member, as needed for joining streams.
+//! Assigns consecutive partitions of each topic to each member. Partitions with the same number in
+//! several topics go to the same member, as needed for joining streams.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,8 @@ impl Assignor for Range {
         candidates: &[Candidate<'_>],
         topics: &BTreeMap<TopicId, usize>,
     ) -> Vec<Partitions> {
-        // Order static members by instance, so that they keep their position after a restart, which changes their ids.
+        // Order static members by instance, so that they keep their position after a restart, which
+        // changes their ids.
         let mut order: Vec<usize> = (0..candidates.len()).collect();
         order.sort_by_key(|place| {
             candidates.get(*place).map(|c| (c.instance.is_none(), c.instance, c.member))

@@ -152,7 +152,8 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Moves partitions from one candidate until no subscriber of its topics has at least two fewer.
+    /// Moves partitions from one candidate until no subscriber of its topics has at least two
+    /// fewer.
     fn give_away(&mut self, source: usize) -> bool {
         let before = self.shares[source].len();
         let mut topics: Vec<_> = self.shares[source].iter().map(|it| it.topic).collect();

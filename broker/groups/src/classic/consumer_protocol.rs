@@ -1,5 +1,5 @@
-//! The subscriptions and assignments of consumers, which are opaque to the protocol of groups. Read only to describe
-//! groups and to compare subscriptions, so invalid bytes do no harm.
+//! The subscriptions and assignments of consumers, which are opaque to the protocol of groups. Read
+//! only to describe groups and to compare subscriptions, so invalid bytes do no harm.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Descriptions of classic groups. Reads the bytes of consumers; the partitions of other members are unknown.
+//! Descriptions of classic groups. Reads the bytes of consumers; the partitions of other members
+//! are unknown.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -82,7 +83,8 @@ impl Group {
         assigned.into_iter().flatten().flat_map(of_topic).collect()
     }
 
-    /// Whether a classic member may read the topic. Subscriptions that cannot be read may contain any topic.
+    /// Whether a classic member may read the topic. Subscriptions that cannot be read may contain
+    /// any topic.
     pub(crate) fn may_read(&self, topic: TopicId, topics: &dyn Topics) -> bool {
         let Some(name) = topics.name_of(topic) else { return false };
         let reads = |stored: &super::StoredClassicMember| {

@@ -17,8 +17,8 @@ use crate::state::{Group, Groups};
 const REPLACED: &str = "its client has joined as a new member since the coordinator started";
 
 impl Groups {
-    /// Removes classic members whose session has expired, that were replaced, or that do not fetch their assignment in
-    /// time. Marks groups whose rebalance no longer waits.
+    /// Removes classic members whose session has expired, that were replaced, or that do not fetch
+    /// their assignment in time. Marks groups whose rebalance no longer waits.
     pub(crate) fn expire_classic(&mut self, context: &GroupContext<'_>) -> Vec<Fenced> {
         let now = self.processed_until;
         self.dirty.extend(self.reserved.expire(now));
@@ -105,7 +105,8 @@ impl Groups {
         for member in classic.members.values_mut() {
             member.must_sync = true;
         }
-        // A crash has left some assignments of a round, which nobody knows. The leader may send others now.
+        // A crash has left some assignments of a round, which nobody knows. The leader may send
+        // others now.
         for id in assigned {
             self.write(Record::Assignment(Arc::clone(name), id, None));
         }

@@ -23,7 +23,8 @@ const NAME_BYTES_MAX: usize = 255;
 /// The maximum number of protocols of one member.
 const PROTOCOLS_MAX: usize = 100;
 
-/// The maximum size of a member's subscriptions, and of its assignment. A record with either fits into a batch.
+/// The maximum size of a member's subscriptions, and of its assignment. A record with either fits
+/// into a batch.
 pub(super) const MEMBER_BYTES_MAX: usize = 512 * 1_024;
 
 /// The maximum size of all subscriptions and assignments of one broker.
@@ -42,7 +43,8 @@ enum Entrant {
 }
 
 impl Groups {
-    /// Processes a join. Its response is pending unless the member can continue in the current generation.
+    /// Processes a join. Its response is pending unless the member can continue in the current
+    /// generation.
     pub(crate) fn join_group(
         &mut self,
         join: &JoinGroup,
@@ -228,8 +230,8 @@ impl Groups {
         Ok(())
     }
 
-    /// The current generation for a member that joins again without a reason for a rebalance, for example because it
-    /// did not get the response to its join.
+    /// The current generation for a member that joins again without a reason for a rebalance, for
+    /// example because it did not get the response to its join.
     fn rejoined(
         &mut self,
         group: &Name,
@@ -245,7 +247,8 @@ impl Groups {
             return None;
         }
         let member = classic.members.get_mut(id)?;
-        // The leader joins again when it wants to assign differently, such as after a topic has grown.
+        // The leader joins again when it wants to assign differently, such as after a topic has
+        // grown.
         let is_settled = member.assigned(generation).is_some();
         let same = member.stored.as_ref().is_some_and(|old| old.protocols == stored.protocols);
         if !same || (leads && is_settled) {

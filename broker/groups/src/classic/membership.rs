@@ -64,8 +64,8 @@ impl Groups {
         id.or(joining.map(|(id, _)| id)).map(Arc::clone).ok_or_else(unknown)
     }
 
-    /// Checks that the member is in the current generation, and extends its session. Returns the names of group and
-    /// member.
+    /// Checks that the member is in the current generation, and extends its session. Returns the
+    /// names of group and member.
     pub(crate) fn enter_generation(
         &mut self,
         claim: Claim<'_>,
@@ -95,7 +95,8 @@ impl Groups {
         Ok((name, id))
     }
 
-    /// Processes a heartbeat. During a rebalance it extends the session, too, but the member must join again.
+    /// Processes a heartbeat. During a rebalance it extends the session, too, but the member must
+    /// join again.
     pub(crate) fn classic_heartbeat(
         &mut self,
         beat: &ClassicHeartbeat,

@@ -1,4 +1,5 @@
-//! Classic groups: members join, one of them assigns the partitions, and the others get their part from the broker.
+//! Classic groups: members join, one of them assigns the partitions, and the others get their part
+//! from the broker.
 //!
 //! ```text
 //! no group, Empty     -> PreparingRebalance:  a member joins; the first rebalance waits for more members
@@ -9,14 +10,15 @@
 //! CompletingRebalance, Stable -> PreparingRebalance: a member joins, changes its protocols, leaves or expires; the
 //!                                             leader joins again; a member does not fetch its assignment in time
 //! ```
-//! The state follows from the records: [`StoredGeneration`] says whether the members must join again, and each
-//! assignment names its generation. So a coordinator that loads a group continues in the same state. Only the joins of
-//! an unfinished rebalance are lost; their clients repeat them.
+//! The state follows from the records: [`StoredGeneration`] says whether the members must join
+//! again, and each assignment names its generation. So a coordinator that loads a group continues
+//! in the same state. Only the joins of an unfinished rebalance are lost; their clients repeat
+//! them.
 //!
 //! Subscriptions and assignments are opaque bytes. Only descriptions look into them.
 //!
-//! Invariants: a generation has one assignment, and no member gets one of an earlier generation; every pending request
-//! is completed or abandoned, once.
+//! Invariants: a generation has one assignment, and no member gets one of an earlier generation;
+//! every pending request is completed or abandoned, once.
 
 mod consumer_protocol;
 mod describe;

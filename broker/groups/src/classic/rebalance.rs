@@ -1,4 +1,5 @@
-//! Rebalances of classic groups: collects the joins of all members, then begins the next generation.
+//! Rebalances of classic groups: collects the joins of all members, then begins the next
+//! generation.
 
 use std::sync::Arc;
 
@@ -78,7 +79,8 @@ impl Groups {
         }
         let Some(group) = self.groups.get_mut(name) else { return };
         if group.classic.joiners().next().is_none() {
-            // Static members that are away may still return. Wait for them until their sessions expire.
+            // Static members that are away may still return. Wait for them until their sessions
+            // expire.
             if let Some(rebalance) = &mut group.classic.rebalance {
                 rebalance.began = context.now;
             }
@@ -101,8 +103,8 @@ impl Groups {
         }
     }
 
-    /// Writes the next generation and answers the joins. The group comes first and its state last: after a crash in
-    /// between, the members join again.
+    /// Writes the next generation and answers the joins. The group comes first and its state last:
+    /// after a crash in between, the members join again.
     fn begin_generation(
         &mut self,
         name: &Name,
@@ -147,8 +149,8 @@ impl Groups {
 }
 
 impl Classic {
-    /// Takes the joins, and decides on the next generation. Static members that are away stay in the group: they are
-    /// expected back within their session timeout.
+    /// Takes the joins, and decides on the next generation. Static members that are away stay in
+    /// the group: they are expected back within their session timeout.
     fn next(&mut self) -> Next {
         let joins = |id: &Name| self.rebalance.as_ref().is_some_and(|r| r.joiners.contains_key(id));
         let absent = self.members.iter().filter(|(id, _)| !joins(id));
@@ -176,7 +178,8 @@ impl Classic {
     }
 }
 
-/// The protocol that most members prefer among those that all support, the first by name if there is a tie.
+/// The protocol that most members prefer among those that all support, the first by name if there
+/// is a tie.
 pub(super) fn preferred_protocol(members: &[&StoredClassicMember]) -> Option<String> {
     let is_common = |name: &str| members.iter().all(|member| member.protocol(name).is_some());
     let first = members.first()?;

@@ -1,8 +1,10 @@
-//! Members whose clients dropped their ids while the coordinator was away, and have joined as new members.
+//! Members whose clients dropped their ids while the coordinator was away, and have joined as new
+//! members.
 //!
-//! kafka-go and kafkajs do that. Sessions begin anew when a group is loaded, so the rebalance would wait a whole session for
-//! the old member, and the group would stand still for longer than its session timeout. Nothing in a join names the old
-//! member: its successor is recognised by the client's name and address.
+//! kafka-go and kafkajs do that. Sessions begin anew when a group is loaded, so the rebalance would
+//! wait a whole session for the old member, and the group would stand still for longer than its
+//! session timeout. Nothing in a join names the old member: its successor is recognised by the
+//! client's name and address.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -14,12 +16,13 @@ use super::stored::StoredClassicMember;
 use crate::record::Name;
 
 impl Classic {
-    /// The members that have a successor, and have been absent for two thirds of a session since the group was loaded. That
-    /// allows at least two heartbeats at the recommended interval, and leaves a third for the rebalance. A member that only
-    /// reconnects slowly is removed, too, and joins again.
+    /// The members that have a successor, and have been absent for two thirds of a session since
+    /// the group was loaded. That allows at least two heartbeats at the recommended interval, and
+    /// leaves a third for the rebalance. A member that only reconnects slowly is removed, too, and
+    /// joins again.
     ///
-    /// Several members may have the same name and address. If fewer have joined than are absent, some may be alive, and all
-    /// keep their sessions.
+    /// Several members may have the same name and address. If fewer have joined than are absent,
+    /// some may be alive, and all keep their sessions.
     pub(super) fn replaced(&self, now: Monotonic) -> BTreeSet<Name> {
         let mut successors: HashMap<_, usize> = HashMap::new();
         let new = self.joiners().filter(|(id, _)| !self.members.contains_key(*id));
@@ -46,7 +49,8 @@ impl Classic {
     }
 }
 
-/// The name and address of a member's client. `None` for a static member, which returns by its instance id.
+/// The name and address of a member's client. `None` for a static member, which returns by its
+/// instance id.
 fn dynamic_client(member: &StoredClassicMember) -> Option<(&str, &str)> {
     member.instance.is_none().then_some((&member.client.name, &member.client.host))
 }

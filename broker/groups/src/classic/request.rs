@@ -32,8 +32,8 @@ pub struct JoinGroup {
     pub protocol_type: String,
     /// The protocols that the member supports, the preferred one first.
     pub protocols: Vec<MemberProtocol>,
-    /// Whether a new member learns its id first, and then joins with it. Otherwise a lost response leaves a member that
-    /// no client knows.
+    /// Whether a new member learns its id first, and then joins with it. Otherwise a lost response
+    /// leaves a member that no client knows.
     pub learns_id: bool,
     /// Whether a static leader that returns understands that it must not assign again.
     pub can_skip_assignment: bool,

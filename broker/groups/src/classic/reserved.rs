@@ -6,8 +6,8 @@ use thalweg_base::Monotonic;
 
 use crate::record::Name;
 
-/// The reserved ids of a shard, with the times at which they expire. They are lost when the shard is reloaded; clients
-/// then ask for new ones.
+/// The reserved ids of a shard, with the times at which they expire. They are lost when the shard
+/// is reloaded; clients then ask for new ones.
 #[derive(Debug, Default)]
 pub(crate) struct ReservedIds {
     ids: BTreeMap<(Name, Name), Monotonic>,

@@ -202,7 +202,8 @@ impl Classic {
         others.chain(self.joiners().map(|(id, joiner)| (id, &joiner.stored)))
     }
 
-    /// Whether a member of the current generation has joined the next one, maybe with a new id and its old instance id.
+    /// Whether a member of the current generation has joined the next one, maybe with a new id and
+    /// its old instance id.
     pub(super) fn has_joined(&self, id: &Name, member: &ClassicMember) -> bool {
         #[cfg(test)]
         VISITS.set(VISITS.get() + 1);
@@ -237,7 +238,8 @@ impl Classic {
         let is_over = |stored: &StoredClassicMember| {
             rebalance.began.plus(Duration::from_millis(stored.rebalance_timeout_ms.into())) <= now
         };
-        // The first joiner usually decides, whereas `newest` first skips all members that have joined.
+        // The first joiner usually decides, whereas `newest` first skips all members that have
+        // joined.
         rebalance.began <= now
             && self.joiners().all(|(_, joiner)| is_over(&joiner.stored))
             && self.newest().all(|(_, stored)| is_over(stored))

@@ -61,8 +61,8 @@ impl Groups {
         Ok(Answer::Pending(pending))
     }
 
-    /// Checks a commit by a classic member. Members may save their progress until they join the next generation, but not
-    /// before the new assignments are known.
+    /// Checks a commit by a classic member. Members may save their progress until they join the
+    /// next generation, but not before the new assignments are known.
     pub(crate) fn check_classic_writer(
         &mut self,
         commit: &Commit,

@@ -11,8 +11,8 @@ use crate::record::{Name, Record};
 use crate::state::{Group, Groups};
 
 impl Groups {
-    /// Lets a returning static member continue with its assignment, without a rebalance. Returns `None` if the group
-    /// must rebalance.
+    /// Lets a returning static member continue with its assignment, without a rebalance. Returns
+    /// `None` if the group must rebalance.
     pub(super) fn take_over_classic(
         &mut self,
         join: &JoinGroup,
@@ -30,7 +30,8 @@ impl Groups {
         }
         let leads = known.classic.leader() == &**before;
         let generation = known.classic.generation.clone()?;
-        // The old member goes last: after a crash between two batches, nobody's partitions are without an owner.
+        // The old member goes last: after a crash between two batches, nobody's partitions are
+        // without an owner.
         let ids = || (Arc::clone(&name), Arc::clone(id));
         let (group, member) = ids();
         self.write(Record::ClassicMember(group, member, Some(stored.clone())));
@@ -84,7 +85,8 @@ impl Group {
             member.protocol(chosen).map(|protocol| protocol.subscription.clone())
         };
         let (old, new) = (old.and_then(subscription), subscription(stored));
-        // The bytes also contain what the old process owned, so they differ even if the topics are the same.
+        // The bytes also contain what the old process owned, so they differ even if the topics are
+        // the same.
         let topics = |bytes: Option<_>| bytes.and_then(|bytes| subscribed_topics(&bytes));
         old == new
             || (self.classic.protocol_type() == super::consumer_protocol::CONSUMER

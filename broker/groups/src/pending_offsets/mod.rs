@@ -1,9 +1,9 @@
-//! The shard as a participant of transactions: offsets that are committed in a transaction are pending until its marker
-//! arrives.
+//! The shard as a participant of transactions: offsets that are committed in a transaction are
+//! pending until its marker arrives.
 //!
-//! Pending offsets are ordinary records, and a marker turns them into committed offsets. So a shard's log has no transactional
-//! batches and no markers. A record for each producer keeps the number of its last marker, which exposes late markers and late
-//! commits.
+//! Pending offsets are ordinary records, and a marker turns them into committed offsets. So a
+//! shard's log has no transactional batches and no markers. A record for each producer keeps the
+//! number of its last marker, which exposes late markers and late commits.
 //!
 //! Invariant: a group with pending offsets neither expires nor is deleted.
 

@@ -18,7 +18,8 @@ use crate::request::{CommittedOffset, Each, TransactionalCommit};
 use crate::state::Groups;
 use crate::transaction::{Outcome, TransactionError, age};
 
-/// The maximum number of transactions with a pending offset in one partition of a group. They share one record.
+/// The maximum number of transactions with a pending offset in one partition of a group. They share
+/// one record.
 const PENDING_MAX: usize = 64;
 
 /// The time for which the number of a producer's last marker is kept.
@@ -76,7 +77,8 @@ impl Groups {
         Ok(())
     }
 
-    /// Refuses a commit that the marker of its transaction has overtaken, or whose permit is from a deposed coordinator.
+    /// Refuses a commit that the marker of its transaction has overtaken, or whose permit is from a
+    /// deposed coordinator.
     fn check_permit(&self, request: &TransactionalCommit) -> Result<(), TransactionError> {
         if planted(Defect::CommitAfterMarker) {
             return Ok(());
@@ -88,7 +90,8 @@ impl Groups {
         Ok(())
     }
 
-    /// Applies a marker, unless its number is known. Returns the number of the producer's last marker.
+    /// Applies a marker, unless its number is known. Returns the number of the producer's last
+    /// marker.
     pub(crate) fn write_marker(
         &mut self,
         outcome: Outcome,
@@ -109,7 +112,8 @@ impl Groups {
         for (group, at) in self.pending_offsets.keys_of(producer) {
             self.resolve_pending(&group, at, outcome, context);
         }
-        // This record comes last, so that a repeated marker completes a round of which a crash has left only a part.
+        // This record comes last, so that a repeated marker completes a round of which a crash has
+        // left only a part.
         self.write(Record::LastMarker(producer, Some(LastMarker { number, time: context.wall })));
         number
     }
@@ -166,7 +170,8 @@ impl Groups {
         suspects.into_iter().collect()
     }
 
-    /// Removes the pending offsets of a transaction that no coordinator knows. Returns whether it still had any.
+    /// Removes the pending offsets of a transaction that no coordinator knows. Returns whether it
+    /// still had any.
     pub(crate) fn abort_orphan(&mut self, producer: ProducerId, number: TransactionNumber) -> bool {
         let mut was_pending = false;
         for (group, at) in self.pending_offsets.keys_of(producer) {

@@ -1,4 +1,5 @@
-//! The encoding of pending offsets and last markers in records, as described in `docs/formats/disk-format.md`.
+//! The encoding of pending offsets and last markers in records, as described in
+//! `docs/formats/disk-format.md`.
 
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{ProducerId, TimestampMs, TransactionNumber};

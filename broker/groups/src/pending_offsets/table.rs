@@ -11,7 +11,8 @@ use crate::transaction::NewestConnection;
 
 #[derive(Debug, Default)]
 pub(crate) struct PendingOffsets {
-    /// The pending offsets of each group and partition, oldest first, with at most one entry for each producer.
+    /// The pending offsets of each group and partition, oldest first, with at most one entry for
+    /// each producer.
     lists: BTreeMap<Name, BTreeMap<TopicPartition, Vec<PendingOffset>>>,
     /// The lists in which each producer has an entry.
     by_producer: HashMap<ProducerId, BTreeSet<(Name, TopicPartition)>>,

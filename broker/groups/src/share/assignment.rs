@@ -1,11 +1,13 @@
 //! Spreads the share consumers of a queue over the leaders of its partitions.
 //!
-//! Kafka's clients fetch badly from several leaders. Java fetches from all at once, and locks expire in its buffer. librdkafka
-//! asks them in turn, and waits at each leader without records. So a member gets the partitions of one leader if the members
-//! suffice. Otherwise a leader without records is told to respond at once while another leader has a backlog.
+//! Kafka's clients fetch badly from several leaders. Java fetches from all at once, and locks
+//! expire in its buffer. librdkafka asks them in turn, and waits at each leader without records. So
+//! a member gets the partitions of one leader if the members suffice. Otherwise a leader without
+//! records is told to respond at once while another leader has a backlog.
 //!
-//! Partitions count for their preferred leader, so that no member changes its partitions when a broker restarts. An assignment
-//! is only advice: it is not stored, and a member may fetch from any partition.
+//! Partitions count for their preferred leader, so that no member changes its partitions when a
+//! broker restarts. An assignment is only advice: it is not stored, and a member may fetch from any
+//! partition.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +18,8 @@ use crate::options::GroupContext;
 use crate::partitions::Partitions;
 use crate::state::Group;
 
-/// The time without a heartbeat after which other members take a member's partitions, long before its session ends.
+/// The time without a heartbeat after which other members take a member's partitions, long before
+/// its session ends.
 const SILENCE_MAX: Duration = Duration::from_secs(11);
 
 impl Group {
@@ -48,7 +51,8 @@ impl Group {
     }
 }
 
-/// The indexes of the leaders of the member with this rank. `sizes` has the number of partitions of each leader.
+/// The indexes of the leaders of the member with this rank. `sizes` has the number of partitions of
+/// each leader.
 fn leaders_of(rank: usize, members: usize, sizes: &[usize]) -> Vec<usize> {
     let Some(further) = rank.checked_sub(sizes.len()) else {
         return (rank..sizes.len()).step_by(members).collect();

@@ -1,10 +1,10 @@
 //! Queues, which Kafka calls share groups: their members, their start offsets and their saves.
 //!
-//! The leader of each partition decides about its records, and stores its state here in saves. The shard decodes only
-//! their summaries. The start offset of a queue is its committed offset.
+//! The leader of each partition decides about its records, and stores its state here in saves. The
+//! shard decodes only their summaries. The start offset of a queue is its committed offset.
 //!
-//! Invariants: a save is stored only if it follows the newest save, or without any save the commit; a queue keeps its kind,
-//! never expires, and takes no commit but a reset.
+//! Invariants: a save is stored only if it follows the newest save, or without any save the commit;
+//! a queue keeps its kind, never expires, and takes no commit but a reset.
 
 mod assignment;
 mod chain;

@@ -72,7 +72,8 @@ impl Groups {
         self.follow_topic_names(&name, context);
         for (item, _) in commit.items.iter().zip(&each).filter(|(_, it)| it.1.is_ok()) {
             let at = item.partition;
-            // Only a queue starts at 0 in a partition without an offset. Another group takes the given offset.
+            // Only a queue starts at 0 in a partition without an offset. Another group takes the
+            // given offset.
             let is_given = !was_queue && !self.has_offset(&name, at);
             self.begin_topic(&name, at, context);
             let old = self.groups.get(&name).and_then(|group| group.offsets.get(&at));
@@ -137,8 +138,9 @@ impl Groups {
         self.has_offset(name, at) || self.groups.get(name).is_some_and(has_other)
     }
 
-    /// Gives the partition an offset if it has none. In a topic that is new to the queue, all partitions get an empty offset,
-    /// for which their leaders apply `share.auto.offset.reset`. A partition that was added later starts at 0.
+    /// Gives the partition an offset if it has none. In a topic that is new to the queue, all
+    /// partitions get an empty offset, for which their leaders apply `share.auto.offset.reset`. A
+    /// partition that was added later starts at 0.
     pub(crate) fn begin_topic(
         &mut self,
         name: &Name,
@@ -165,7 +167,8 @@ impl Groups {
         }
     }
 
-    /// Deletes the saves of a share partition. The tombstone of the snapshot comes first, and ends them all.
+    /// Deletes the saves of a share partition. The tombstone of the snapshot comes first, and ends
+    /// them all.
     pub(crate) fn forget_saves(&mut self, name: &Name, at: TopicPartition) {
         let chain = self.groups.get(name).and_then(|group| group.saves.get(&at));
         for slot in chain.map(|chain| chain.slots().clone()).unwrap_or_default() {
@@ -288,7 +291,8 @@ impl Groups {
             let offset = CommittedOffset { offset: start, leader_epoch, metadata, commit_time };
             self.write_offset(name, at, offset, context);
         } else if has_finished_records && let Some(group) = self.groups.get_mut(name) {
-            // One slow record keeps the start offset. Alerts must not take that for a queue that stands still.
+            // One slow record keeps the start offset. Alerts must not take that for a queue that
+            // stands still.
             group.figures.committed(1, context.now);
         }
         true

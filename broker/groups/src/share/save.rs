@@ -1,4 +1,5 @@
-//! The saves of share partitions, and the calls that carry them. `docs/formats/disk-format.md` describes a save.
+//! The saves of share partitions, and the calls that carry them. `docs/formats/disk-format.md`
+//! describes a save.
 
 use bytes::Bytes;
 use thalweg_base::{QueueProgress, QueueSummary};
@@ -19,7 +20,8 @@ pub const SUMMARY_MARK: [u8; 8] = [0xff; 8];
 pub enum Basis {
     /// The save with this id.
     Save { id: u64 },
-    /// The commit of a share partition without saves. Its time tells two resets to the same offset apart.
+    /// The commit of a share partition without saves. Its time tells two resets to the same offset
+    /// apart.
     Commit { offset: Offset, time: TimestampMs },
 }
 
@@ -36,14 +38,17 @@ pub struct Save {
     /// A random number.
     pub id: u64,
     pub follows: Basis,
-    /// The epoch in which the sender leads the partition; [`LeaderEpoch::COPIED`] in a save from another cluster.
+    /// The epoch in which the sender leads the partition; [`LeaderEpoch::COPIED`] in a save from
+    /// another cluster.
     pub leader_epoch: LeaderEpoch,
     /// 0 for a snapshot of all entries, otherwise the number of a delta since that snapshot.
     pub slot: u8,
     pub start: Offset,
-    /// The leader epoch of the record before the scanned end; without that record, the epoch of the sender.
+    /// The leader epoch of the record before the scanned end; without that record, the epoch of the
+    /// sender.
     pub end_epoch: LeaderEpoch,
-    /// The epochs below the scanned end, the newest first. Only a snapshot has them; a new `end_epoch` needs a snapshot.
+    /// The epochs below the scanned end, the newest first. Only a snapshot has them; a new
+    /// `end_epoch` needs a snapshot.
     pub epochs: Vec<ScannedEpoch>,
     /// No lock lasts longer than this after the save was sent.
     pub lock_ms: u32,
@@ -69,7 +74,8 @@ pub enum ShareStep {
         /// Whether a topic that is new to the queue becomes one of its topics.
         may_add_topic: bool,
     },
-    /// Asks whether the stored state is still this one. A leader without changes notices a reset in this way.
+    /// Asks whether the stored state is still this one. A leader without changes notices a reset in
+    /// this way.
     Compare {
         basis: Basis,
     },
@@ -86,13 +92,15 @@ pub enum StepOutcome {
     },
     /// The save is stored, or the comparison holds.
     Confirmed,
-    /// The leader is deposed, its state is outdated, or the shard's broker does not know the partition yet.
+    /// The leader is deposed, its state is outdated, or the shard's broker does not know the
+    /// partition yet.
     Refused,
     /// The reply has no room for the stored state; ask again.
     Postponed,
     /// The topic does not belong to the queue, and the open may not add it.
     ForeignTopic,
-    /// Like `Confirmed`. Besides, a member may be waiting at this leader while another leader has its records.
+    /// Like `Confirmed`. Besides, a member may be waiting at this leader while another leader has
+    /// its records.
     Hurry,
 }
 
@@ -123,7 +131,8 @@ pub struct ExportedSaves {
 /// The meaning of the offsets with which a queue starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QueueStart {
-    /// Creates the queue, or turns an idle group into a queue. The offsets apply only where it has none.
+    /// Creates the queue, or turns an idle group into a queue. The offsets apply only where it has
+    /// none.
     Create,
     /// Replaces the offsets and the saves of a queue without members.
     Reset,

@@ -1,4 +1,5 @@
-//! Decides when a leader without records must respond at once, because its share consumer has other leaders with a backlog.
+//! Decides when a leader without records must respond at once, because its share consumer has other
+//! leaders with a backlog.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +9,8 @@ use thalweg_protocol::{BrokerId, TopicPartition};
 
 use crate::options::GroupContext;
 
-/// The time for which a leader counts as busy after a save that has finished records and left a backlog.
+/// The time for which a leader counts as busy after a save that has finished records and left a
+/// backlog.
 const BUSY: Duration = Duration::from_secs(2);
 
 /// The knowledge of one queue about its leaders. It is kept only in memory.
@@ -29,7 +31,8 @@ impl Spread {
         self.busy_until.insert(context.topics.preferred_leader(at), context.now.plus(BUSY));
     }
 
-    /// Whether a share consumer may wait for this partition while another leader has records for it.
+    /// Whether a share consumer may wait for this partition while another leader has records for
+    /// it.
     pub(super) fn needs_hurry(&self, at: TopicPartition, context: &GroupContext<'_>) -> bool {
         let is_busy_elsewhere = |(leader, until): (&BrokerId, &Monotonic)| {
             *until > context.now && *leader != context.topics.preferred_leader(at)

@@ -1,7 +1,8 @@
 //! The names of the topics of a queue.
 //!
-//! A topic that is deleted and created again stays in its queues, and begins at offset 0. Offsets belong to a topic id, and the
-//! metadata forgets the name of a deleted topic. So a queue stores the names, which outlast a load and the old offsets.
+//! A topic that is deleted and created again stays in its queues, and begins at offset 0. Offsets
+//! belong to a topic id, and the metadata forgets the name of a deleted topic. So a queue stores
+//! the names, which outlast a load and the old offsets.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,10 +48,11 @@ impl Groups {
         }
     }
 
-    /// Continues with the topics that have replaced deleted ones, and stores the names of the queue's topics. Does nothing for
-    /// another group.
+    /// Continues with the topics that have replaced deleted ones, and stores the names of the
+    /// queue's topics. Does nothing for another group.
     ///
-    /// The name of a deleted topic stays as long as the metadata remembers the deletion, which limits the number of such names.
+    /// The name of a deleted topic stays as long as the metadata remembers the deletion, which
+    /// limits the number of such names.
     pub(crate) fn follow_topic_names(&mut self, name: &Name, context: &GroupContext<'_>) {
         let Some(queue) = self.groups.get(name).filter(|group| group.is_queue()) else { return };
         let (topics, mut stored) = (context.topics, queue.topic_names.clone());
@@ -77,7 +79,8 @@ impl Groups {
         }
     }
 
-    /// A queue must not skip the records that arrive before a leader opens the new partitions, so they start at 0.
+    /// A queue must not skip the records that arrive before a leader opens the new partitions, so
+    /// they start at 0.
     fn replace_topic(
         &mut self,
         name: &Name,

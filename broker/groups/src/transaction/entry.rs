@@ -1,4 +1,5 @@
-//! A transactional id in memory: its record, and the timers, confirmations and requests that restart with each load.
+//! A transactional id in memory: its record, and the timers, confirmations and requests that
+//! restart with each load.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +14,9 @@ use crate::request::PendingId;
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) stored: StoredTransaction,
-    /// The participants that have confirmed their marker since the record was written. The next record leaves them out, so
-    /// that confirmations cost no write while transactions follow each other.
+    /// The participants that have confirmed their marker since the record was written. The next
+    /// record leaves them out, so that confirmations cost no write while transactions follow each
+    /// other.
     pub(super) confirmed: BTreeSet<TopicPartition>,
     /// The time at which the open transaction is aborted.
     pub(super) deadline: Monotonic,
@@ -36,9 +38,11 @@ pub(super) struct Waiter {
 /// The remaining work of a waiting request.
 #[derive(Debug)]
 pub(super) enum Held {
-    /// The participants are enlisted. With an earlier permit, the previous transaction's marker could end the new writes.
+    /// The participants are enlisted. With an earlier permit, the previous transaction's marker
+    /// could end the new writes.
     Permit,
-    /// The init has taken effect. Its pair never changes; otherwise two instances could get the same pair.
+    /// The init has taken effect. Its pair never changes; otherwise two instances could get the
+    /// same pair.
     Pair(ProducerPair),
     /// The request would decide a second transaction, and has had no effect yet.
     Request(TransactionRequest),

@@ -74,7 +74,8 @@ pub enum TransactionError {
          split it, or raise transactions.participants_max"
     )]
     TooManyParticipants { id: String, found: usize, max: usize },
-    /// The request is late. Its connection must be closed without a response, so that a live client retries.
+    /// The request is late. Its connection must be closed without a response, so that a live client
+    /// retries.
     #[error("the producer has used a newer connection since; retry on a new connection")]
     OldConnection,
     /// The marker of the transaction has overtaken an offset commit.

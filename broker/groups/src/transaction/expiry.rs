@@ -36,7 +36,8 @@ impl Transactions {
         }
     }
 
-    /// Repeats markers, and ends waits and transactions whose deadlines lie before `processed_until`.
+    /// Repeats markers, and ends waits and transactions whose deadlines lie before
+    /// `processed_until`.
     pub(crate) fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) {
         if !context.has_current_lease || self.active.is_empty() {
             self.absent.clear();
@@ -49,7 +50,8 @@ impl Transactions {
         self.displace_for_other_shards(context);
     }
 
-    /// Aborts an overdue transaction. The new epoch keeps its client from committing only the rest of its writes.
+    /// Aborts an overdue transaction. The new epoch keeps its client from committing only the rest
+    /// of its writes.
     fn time_out(&mut self, id: &Name, processed_until: Monotonic, context: &GroupContext<'_>) {
         let Some(entry) = self.ids.get(id).filter(|it| it.stored.open.is_some()) else { return };
         if entry.deadline > processed_until || entry.ending().is_some() {
@@ -119,7 +121,8 @@ impl Transactions {
         self.creators.has_room(user, total, self.options.ids_max, context.other_shards)
     }
 
-    /// Lets an id of this creator expire early. Returns false if none has been idle for long enough.
+    /// Lets an id of this creator expire early. Returns false if none has been idle for long
+    /// enough.
     fn displace(&mut self, creator: Option<&Name>, context: &GroupContext<'_>) -> bool {
         let idle = self.idle.next(creator, self.options.id_idle_min, context.wall);
         let Some(id) = idle.filter(|_| context.may_expire) else { return false };

@@ -12,7 +12,8 @@ use thalweg_protocol::TimestampMs;
 use super::stored::{StoredTransaction, age};
 use crate::record::Name;
 
-/// Each creator has an order of its own, so that the new ids of one user do not end those of another.
+/// Each creator has an order of its own, so that the new ids of one user do not end those of
+/// another.
 #[derive(Debug, Default)]
 pub(super) struct IdleIds {
     by_creator: BTreeMap<Option<Name>, Order>,

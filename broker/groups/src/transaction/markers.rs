@@ -60,7 +60,8 @@ impl Transactions {
         self.release(id, context);
     }
 
-    /// Whether a topic was deleted, so that it needs no markers. A missing topic may be newer than this broker's metadata.
+    /// Whether a topic was deleted, so that it needs no markers. A missing topic may be newer than
+    /// this broker's metadata.
     fn is_gone(&mut self, topic: TopicId, context: &GroupContext<'_>) -> bool {
         if context.topics.was_deleted(topic) {
             return true;
@@ -89,10 +90,12 @@ impl Transactions {
         self.release(id, context);
     }
 
-    /// Recovers if a participant knows later transactions than this shard, which must have lost records.
+    /// Recovers if a participant knows later transactions than this shard, which must have lost
+    /// records.
     ///
-    /// The numbers jump, so that all participants accept the next permit. That also makes the next new epoch a new producer
-    /// id, whose epochs no participant knows. An open transaction can take the new number, because it has had no permit yet.
+    /// The numbers jump, so that all participants accept the next permit. That also makes the next
+    /// new epoch a new producer id, whose epochs no participant knows. An open transaction can take
+    /// the new number, because it has had no permit yet.
     fn catch_up(&mut self, confirmation: &Confirmation, context: &GroupContext<'_>) {
         if planted(Defect::StayBehindParticipants) {
             return;
@@ -110,7 +113,8 @@ impl Transactions {
         self.store(id, state, context);
     }
 
-    /// Whether a transaction lists each producer with its participant. Writes that no transaction lists are orphans.
+    /// Whether a transaction lists each producer with its participant. Writes that no transaction
+    /// lists are orphans.
     pub(crate) fn lists(&mut self, suspects: &[(ProducerId, TopicPartition)]) -> Vec<bool> {
         let producers: HashSet<ProducerId> = suspects.iter().map(|(id, _)| *id).collect();
         let mut listed = HashSet::new();

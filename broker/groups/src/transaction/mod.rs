@@ -1,6 +1,7 @@
 //! The coordinator of transactions: the transactional ids of one shard.
 //!
-//! Owns the decision whether a transaction commits, and which pair may write. Never reads a clock, sends or stores.
+//! Owns the decision whether a transaction commits, and which pair may write. Never reads a clock,
+//! sends or stores.
 //!
 //! ```text
 //! unknown -> idle:    an init assigns a producer id
@@ -10,11 +11,12 @@
 //! idle    -> unknown: the id expires, early if the broker has its maximum of ids
 //! ```
 //!
-//! The next transaction may open while the previous one is ending, but it gets no permit and no decision until all markers
-//! are confirmed. So a participant gets the markers of a producer in the order of their numbers.
+//! The next transaction may open while the previous one is ending, but it gets no permit and no
+//! decision until all markers are confirmed. So a participant gets the markers of a producer in the
+//! order of their numbers.
 //!
-//! Invariants: the epoch and the number of a producer id never fall; a transaction ends only by a decision, which is kept
-//! until all its markers are confirmed; no client gets the last epoch.
+//! Invariants: the epoch and the number of a producer id never fall; a transaction ends only by a
+//! decision, which is kept until all its markers are confirmed; no client gets the last epoch.
 
 mod connection;
 mod describe;

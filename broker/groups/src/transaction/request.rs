@@ -1,6 +1,7 @@
 //! Requests to the coordinator of transactions, and the values that it exchanges with participants.
 //!
-//! A participant is a partition. For the offsets of a group, it is the group's shard of `__consumer_offsets`.
+//! A participant is a partition. For the offsets of a group, it is the group's shard of
+//! `__consumer_offsets`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,15 +18,18 @@ use super::connection::ConnectionNumber;
 /// A request about one transactional id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransactionRequest {
-    /// Returns the pair for a new instance, or for an instance that recovers from an error. Aborts the open transaction.
+    /// Returns the pair for a new instance, or for an instance that recovers from an error. Aborts
+    /// the open transaction.
     Init {
         /// `None` for a new instance.
         pair: Option<ProducerPair>,
         timeout_ms: i32,
-        /// An unused producer id. Without it, a request that needs one gets `Answer::NeedsProducerId`.
+        /// An unused producer id. Without it, a request that needs one gets
+        /// `Answer::NeedsProducerId`.
         fresh_id: Option<ProducerId>,
     },
-    /// Returns the number of the open transaction, which permits writes to these participants. They succeed or fail together.
+    /// Returns the number of the open transaction, which permits writes to these participants. They
+    /// succeed or fail together.
     Enlist {
         pair: ProducerPair,
         participants: Vec<TopicPartition>,
@@ -54,7 +58,8 @@ pub enum Enlistment {
 /// The effect of an end on the producer's epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EndMode {
-    /// As in Kafka's protocol before KIP-890. Only its connection shows that such a request is late.
+    /// As in Kafka's protocol before KIP-890. Only its connection shows that such a request is
+    /// late.
     KeepEpoch(ConnectionNumber),
     /// Late requests of the transaction are fenced. `fresh_id` is as in an init.
     RaiseEpoch { fresh_id: Option<ProducerId> },
@@ -87,7 +92,8 @@ pub struct Confirmation {
     pub id: Arc<str>,
     pub outcome: Outcome,
     pub participant: TopicPartition,
-    /// The number of the producer's last marker there. It is ahead only if the shard has lost records.
+    /// The number of the producer's last marker there. It is ahead only if the shard has lost
+    /// records.
     pub last_number: TransactionNumber,
     /// The producer's epoch there.
     pub last_epoch: ProducerEpoch,
@@ -175,12 +181,14 @@ impl TransactionState {
 pub struct DescribedTransaction {
     pub id: String,
     pub state: TransactionState,
-    /// `PrepareCommit` or `PrepareAbort` while markers are unconfirmed, even if the next transaction is open.
+    /// `PrepareCommit` or `PrepareAbort` while markers are unconfirmed, even if the next
+    /// transaction is open.
     pub ending: Option<TransactionState>,
     pub pair: ProducerPair,
     pub timeout_ms: u32,
     /// The start of the oldest transaction that is open or ending.
     pub started: Option<TimestampMs>,
-    /// The participants of the open transaction, and those that have not confirmed a marker. Empty in a list.
+    /// The participants of the open transaction, and those that have not confirmed a marker. Empty
+    /// in a list.
     pub participants: Vec<TopicPartition>,
 }

@@ -11,8 +11,8 @@
 //! | abort that raises the epoch | `current` | raise the epoch, so that late batches fail |
 //! | end | `current` or `previous`; pair and outcome equal `decided` | a retry: return `current` |
 //!
-//! A request that would decide `open` waits unprocessed while `ending` is set. An enlist, a verify and an init take effect at
-//! once, but their responses wait as long.
+//! A request that would decide `open` waits unprocessed while `ending` is set. An enlist, a verify
+//! and an init take effect at once, but their responses wait as long.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::Marker;
@@ -158,8 +158,8 @@ impl Transactions {
                 if planted(Defect::SkipEnlistBarrier) {
                     return Ok(Progress::Held(Held::Permit));
                 }
-                // A deposed coordinator would answer for an earlier transaction. A participant recognizes its old number, but
-                // the client does not.
+                // A deposed coordinator would answer for an earlier transaction. A participant
+                // recognizes its old number, but the client does not.
                 self.needs_barrier = true;
             }
             (Enlistment::Verify | Enlistment::Implicit, None) => {}

@@ -138,7 +138,8 @@ impl Transactions {
         }
     }
 
-    /// Makes the responses of this round depend on a write, which a deposed coordinator cannot commit.
+    /// Makes the responses of this round depend on a write, which a deposed coordinator cannot
+    /// commit.
     pub(super) fn require_barrier(&mut self) {
         if planted(Defect::SkipBarrier) {
             return;

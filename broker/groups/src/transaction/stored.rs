@@ -1,4 +1,5 @@
-//! The stored state of a transactional id, its transitions, and its encoding as described in `docs/formats/disk-format.md`.
+//! The stored state of a transactional id, its transitions, and its encoding as described in
+//! `docs/formats/disk-format.md`.
 
 use std::time::Duration;
 
@@ -28,8 +29,8 @@ pub struct StoredTransaction {
     pub timeout_ms: u32,
     /// The time of the last change.
     pub updated: TimestampMs,
-    /// The pair before the epoch was last raised, whose client may have missed the response. `None` if a new instance has
-    /// raised the epoch.
+    /// The pair before the epoch was last raised, whose client may have missed the response. `None`
+    /// if a new instance has raised the epoch.
     pub previous: Option<ProducerPair>,
     /// The number of the newest transaction of the producer id; 0 before its first transaction.
     pub number: TransactionNumber,
@@ -73,7 +74,8 @@ impl StoredTransaction {
         Duration::from_millis(self.timeout_ms.into())
     }
 
-    /// Whether the open transaction cannot be decided yet, because the previous transaction is still ending.
+    /// Whether the open transaction cannot be decided yet, because the previous transaction is
+    /// still ending.
     pub(super) const fn must_wait(&self) -> bool {
         self.open.is_some() && self.ending.is_some()
     }
@@ -95,8 +97,8 @@ impl StoredTransaction {
         }
     }
 
-    /// Replaces the producer id if its epochs are used up, or if its numbers are high and the epoch has just been raised.
-    /// Returns false if that needs a producer id and there is none.
+    /// Replaces the producer id if its epochs are used up, or if its numbers are high and the epoch
+    /// has just been raised. Returns false if that needs a producer id and there is none.
     pub(super) fn renew(&mut self, was_raised: bool, fresh_id: Option<ProducerId>) -> bool {
         if planted(Defect::OverflowProducerEpoch) {
             return true;

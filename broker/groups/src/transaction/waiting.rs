@@ -1,5 +1,5 @@
-//! Requests that wait until the markers of the previous transaction are confirmed. Kafka refuses such requests, and its
-//! clients pause before they retry.
+//! Requests that wait until the markers of the previous transaction are confirmed. Kafka refuses
+//! such requests, and its clients pause before they retry.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -44,7 +44,8 @@ impl Transactions {
         self.proceed(&id, waiter, context)
     }
 
-    /// Applies the request unless it has taken effect already. Then returns its response, or keeps it waiting.
+    /// Applies the request unless it has taken effect already. Then returns its response, or keeps
+    /// it waiting.
     fn proceed(
         &mut self,
         id: &Name,
@@ -80,7 +81,8 @@ impl Transactions {
     pub(super) fn release(&mut self, id: &Name, context: &GroupContext<'_>) {
         let Some(entry) = self.ids.get_mut(id).filter(|it| it.ending().is_none()) else { return };
         let mut waiters = std::mem::take(&mut entry.waiters);
-        // Responses go first, because an unprocessed request may end their transaction. The sort is stable.
+        // Responses go first, because an unprocessed request may end their transaction. The sort is
+        // stable.
         waiters.sort_by_key(|waiter| matches!(waiter.held, Held::Request(_)));
         for waiter in waiters {
             let pending = waiter.id;

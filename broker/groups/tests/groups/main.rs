@@ -1,4 +1,5 @@
-//! Tests the state machine of groups with both protocols, and of transactions. Each module says what it proves, and how.
+//! Tests the state machine of groups with both protocols, and of transactions. Each module says
+//! what it proves, and how.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

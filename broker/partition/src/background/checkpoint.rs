@@ -1,4 +1,5 @@
-//! Writes the checkpoints of each directory, from which a restart recovers its logs: periodically, and at a clean stop.
+//! Writes the checkpoints of each directory, from which a restart recovers its logs: periodically,
+//! and at a clean stop.
 
 use thalweg_base::parallel_for_each;
 use thalweg_storage::DirState;
@@ -9,8 +10,9 @@ use crate::driver::table::Table;
 use crate::placement::Placement;
 
 impl Table {
-    /// Writes the end of the metadata, and the offsets of those logs in `directory` that have changed. After an
-    /// error it tries again next time; until then a restart would have to recover more, but would lose nothing.
+    /// Writes the end of the metadata, and the offsets of those logs in `directory` that have
+    /// changed. After an error it tries again next time; until then a restart would have to recover
+    /// more, but would lose nothing.
     pub fn checkpoint(&self, directory: &Directory) {
         let dir = directory.dir();
         if matches!(dir.state(), DirState::Offline { .. }) {
@@ -25,8 +27,9 @@ impl Table {
         for partition in &changed {
             partition.reader().clear_change();
         }
-        // Filter under the checkpoint's lock, under which a deletion removes its rows, too. Otherwise a removed row could be
-        // written again. A replica that has violated an invariant keeps its earlier rows, because its offsets may be wrong.
+        // Filter under the checkpoint's lock, under which a deletion removes its rows, too.
+        // Otherwise a removed row could be written again. A replica that has violated an invariant
+        // keeps its earlier rows, because its offsets may be wrong.
         let living =
             || changed.iter().filter(|it| !it.is_deleted() && it.offline_reason().is_none());
         living().for_each(|partition| partition.reader().save_checksums());
@@ -45,7 +48,8 @@ impl Table {
         report(directory, "checkpoint", written);
     }
 
-    /// Writes the time of the last append to each segment in `directory` if it has changed. Retention counts from this time.
+    /// Writes the time of the last append to each segment in `directory` if it has changed.
+    /// Retention counts from this time.
     pub fn note_appends(&self, directory: &Directory) {
         let dir = directory.dir();
         if matches!(dir.state(), DirState::Offline { .. }) {
@@ -57,8 +61,8 @@ impl Table {
         report(directory, "times of last appends", dir.write_last_appends(appends));
     }
 
-    /// Closes the logs in `directory` on up to `threads_max` threads. Returns whether all were closed and the directory is
-    /// marked as cleanly stopped.
+    /// Closes the logs in `directory` on up to `threads_max` threads. Returns whether all were
+    /// closed and the directory is marked as cleanly stopped.
     pub fn close(&self, directory: &Directory, threads_max: usize) -> bool {
         let dir = directory.dir();
         self.note_appends(directory);

@@ -1,8 +1,8 @@
 //! The thread that compacts logs: chooses the next log, limits the speed, and records the results.
 //!
-//! Owns the order (requested logs first, then the largest dirty share), the throttle, and the state of each compacted log.
-//! `storage` does the work of a run. A log whose run fails is unchanged. It is tried again later, or at once on request,
-//! and does not hold up the others.
+//! Owns the order (requested logs first, then the largest dirty share), the throttle, and the state
+//! of each compacted log. `storage` does the work of a run. A log whose run fails is unchanged. It
+//! is tried again later, or at once on request, and does not hold up the others.
 
 mod asked;
 mod stepped;
@@ -153,8 +153,8 @@ impl Worker {
         false
     }
 
-    /// Compacts the new copy of a damaged log at once. Its source may still have records that this replica had removed,
-    /// and readers must not get them back.
+    /// Compacts the new copy of a damaged log at once. Its source may still have records that this
+    /// replica had removed, and readers must not get them back.
     fn compact_new_copies(&self) {
         let directories = self.table.directories().iter();
         let with_copies = directories.filter(|it| it.has_new_copies.swap(false, Ordering::AcqRel));
@@ -170,7 +170,8 @@ impl Worker {
             partition.replaced_cleaned_end.store(0, Ordering::Release);
             if partition.is_compacted() {
                 self.make_stable(&partition);
-                // A requested run ignores the minimum lag. The second run removes tombstones that expire at once.
+                // A requested run ignores the minimum lag. The second run removes tombstones that
+                // expire at once.
                 let is_asked = !partition.has_minimum_lag();
                 self.compact(&partition, is_asked);
                 self.compact(&partition, is_asked);
@@ -228,8 +229,8 @@ impl Worker {
         self.metrics.keep(&named);
     }
 
-    /// Closes the active segment and waits until it is synced and committed, so that the run includes everything written
-    /// before the request.
+    /// Closes the active segment and waits until it is synced and committed, so that the run
+    /// includes everything written before the request.
     fn make_stable(&self, partition: &Arc<Partition>) {
         let end = partition.reader().log_end();
         if let Err(error) = partition.close_segment(self.clock.stamp(), true) {

@@ -1,10 +1,12 @@
 //! The thread that builds the key indexes of all replicas, so that a search by key need not scan.
 //!
-//! Owns the order of the logs and the speed; `storage` does the work of a step, and knows which work is due. Appends and
-//! searches never wait for an index: a search scans the records that no index covers.
+//! Owns the order of the logs and the speed; `storage` does the work of a step, and knows which
+//! work is due. Appends and searches never wait for an index: a search scans the records that no
+//! index covers.
 //!
-//! A round offers a step to every log, and then further steps in turn to the logs that had work. So a long backlog does
-//! not hold up the other logs, and an idle log costs one check in memory for each round.
+//! A round offers a step to every log, and then further steps in turn to the logs that had work. So
+//! a long backlog does not hold up the other logs, and an idle log costs one check in memory for
+//! each round.
 //!
 //! Indexing pauses in a directory that is read-only or offline, or whose disk hangs. A log whose
 //! step has failed is tried again after 30 intervals.
@@ -27,7 +29,8 @@ const RETRY_AFTER_INTERVALS: u32 = 30;
 /// The number of intervals without an append after which the rest of an active segment is indexed.
 const QUIET_AFTER_INTERVALS: u32 = 6;
 
-/// The thread's priority. It is not the lowest, because a truncation may wait for a lock that the thread holds.
+/// The thread's priority. It is not the lowest, because a truncation may wait for a lock that the
+/// thread holds.
 const NICENESS: i32 = 10;
 
 /// The settings of the key indexer.
@@ -101,7 +104,8 @@ impl Rounds {
         let quiet_ms = self.options.interval.saturating_mul(QUIET_AFTER_INTERVALS).as_millis();
         self.index.quiet_since = i64::try_from(quiet_ms).ok().map(|ms| self.clock.wall().plus(-ms));
         self.retry_at.retain(|_, retry_at| *retry_at > now);
-        // Keep only ids. A turn may be long, and a deleted partition would keep its files on the disk meanwhile.
+        // Keep only ids. A turn may be long, and a deleted partition would keep its files on the
+        // disk meanwhile.
         let mut due: Vec<_> = self.table.online().iter().map(|partition| partition.at()).collect();
         due.retain(|at| !self.retry_at.contains_key(at));
         loop {
@@ -127,7 +131,8 @@ impl Rounds {
         Ok(due)
     }
 
-    /// Returns the bytes that count against the limit; `None` if the log has no work, or its disk has no space.
+    /// Returns the bytes that count against the limit; `None` if the log has no work, or its disk
+    /// has no space.
     fn step(&mut self, at: TopicPartition) -> Option<u64> {
         let partition = self.table.get(at).ok()?;
         if partition.offline_reason().is_some() || partition.directory.hangs() {

@@ -1,4 +1,5 @@
-//! Threads that work on all partitions in turn: checkpoints, retention, compaction, the scrub and the key indexer.
+//! Threads that work on all partitions in turn: checkpoints, retention, compaction, the scrub and
+//! the key indexer.
 
 pub(crate) mod checkpoint;
 pub(crate) mod compactor;

@@ -1,9 +1,12 @@
-//! The thread that slowly checks all synced records for damage, so that it is found before a reader needs the records.
+//! The thread that slowly checks all synced records for damage, so that it is found before a reader
+//! needs the records.
 //!
-//! One pass checks every partition, with a common limit on bytes per second for all log directories. Damage is logged,
-//! counted and then repaired (`replication/healer.rs`). Appends never wait for it.
+//! One pass checks every partition, with a common limit on bytes per second for all log
+//! directories. Damage is logged, counted and then repaired (`replication/healer.rs`). Appends
+//! never wait for it.
 //!
-//! Between two passes, it returns to the segments whose unlisted batches the other replicas have not confirmed.
+//! Between two passes, it returns to the segments whose unlisted batches the other replicas have
+//! not confirmed.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -53,7 +56,8 @@ pub struct Scrub {
 }
 
 impl Scrub {
-    /// Starts the thread, unless the scrub is off. `last_pass` is set to the end of each pass; `tasks` reports a panic.
+    /// Starts the thread, unless the scrub is off. `last_pass` is set to the end of each pass;
+    /// `tasks` reports a panic.
     pub fn start(
         options: ScrubOptions,
         table: Arc<Table>,

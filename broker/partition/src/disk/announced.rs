@@ -1,5 +1,5 @@
-//! One flag for each partition that says whether its flusher already knows of unsynced bytes. Most appends find it set and do
-//! not take the flusher's lock.
+//! One flag for each partition that says whether its flusher already knows of unsynced bytes. Most
+//! appends find it set and do not take the flusher's lock.
 //!
 //! ```text
 //!     append:   raise log end .... set flag; notify the flusher unless it was set
@@ -34,14 +34,16 @@ impl Announced {
         Self { level: AtomicU8::new(Level::Clean as u8) }
     }
 
-    /// Announces bytes that the log end already includes. Returns whether the flusher has to be notified. This is also the
-    /// case if only less urgent bytes were announced before, because the topic may have become `synced` since.
+    /// Announces bytes that the log end already includes. Returns whether the flusher has to be
+    /// notified. This is also the case if only less urgent bytes were announced before, because the
+    /// topic may have become `synced` since.
     pub(crate) fn raise(&self, level: Level) -> bool {
         self.level.fetch_max(level as u8, Ordering::AcqRel) < level as u8
     }
 
-    /// Clears the flag when a sync begins; the log end must be read afterwards. This is an atomic exchange instead of a
-    /// store, so that the sync sees the log end of an append that still found the flag set.
+    /// Clears the flag when a sync begins; the log end must be read afterwards. This is an atomic
+    /// exchange instead of a store, so that the sync sees the log end of an append that still found
+    /// the flag set.
     pub(crate) fn take(&self) {
         self.level.swap(Level::Clean as u8, Ordering::AcqRel);
     }

@@ -77,7 +77,8 @@ impl Directory {
         &self.flusher
     }
 
-    /// Lets the flusher use a journal. From then until a clean stop, earlier releases refuse the directory.
+    /// Lets the flusher use a journal. From then until a clean stop, earlier releases refuse the
+    /// directory.
     pub fn allow_journal(&self, limits: JournalLimits) {
         self.flusher.allow_journal(&self.dir, limits);
     }
@@ -150,7 +151,8 @@ pub fn refusal_of_all(directories: &[Arc<Directory>]) -> Option<(ErrorCode, Stri
     (!takes_some && !directories.is_empty()).then(|| no_directory(directories))
 }
 
-/// The reason why no directory accepts new partitions. If one is only full, the error code allows a retry.
+/// The reason why no directory accepts new partitions. If one is only full, the error code allows a
+/// retry.
 pub fn no_directory(directories: &[Arc<Directory>]) -> (ErrorCode, String) {
     let refusals: Vec<_> = directories.iter().filter_map(|it| it.dir().refusal()).collect();
     let is_full = refusals.iter().any(|refusal| refusal.code() == ErrorCode::StorageFull);

@@ -1,17 +1,19 @@
-//! Syncs the logs of one directory, in the order that [`GroupCommit`](thalweg_storage::GroupCommit) decides.
+//! Syncs the logs of one directory, in the order that [`GroupCommit`](thalweg_storage::GroupCommit)
+//! decides.
 //!
-//! There are two lanes: one for `synced` topics, whose producers wait, and one for `replicated` topics, whose larger syncs
-//! must not delay them. This includes those of replicas that have to sync their logs to join the ISR: after a restart there may
-//! be many.
+//! There are two lanes: one for `synced` topics, whose producers wait, and one for `replicated`
+//! topics, whose larger syncs must not delay them. This includes those of replicas that have to
+//! sync their logs to join the ISR: after a restart there may be many.
 //!
-//! A lane runs one round of syncs at a time; appends meanwhile join the next round. The synced end of each log is published as
-//! soon as its own sync has ended. After a failed sync the directory is offline, and no further log is synced.
+//! A lane runs one round of syncs at a time; appends meanwhile join the next round. The synced end
+//! of each log is published as soon as its own sync has ended. After a failed sync the directory is
+//! offline, and no further log is synced.
 //!
-//! A round of the first lane copies small tails to the directory's journal, and syncs only the other logs in place.
-//! `flusher/write_back.rs` syncs the journaled logs in place later.
+//! A round of the first lane copies small tails to the directory's journal, and syncs only the
+//! other logs in place. `flusher/write_back.rs` syncs the journaled logs in place later.
 //!
-//! After a change of a topic's durability, its log may be in both lanes. Each sync first clears the log's flag, so it also
-//! covers bytes that were announced to the other lane.
+//! After a change of a topic's durability, its log may be in both lanes. Each sync first clears the
+//! log's flag, so it also covers bytes that were announced to the other lane.
 //!
 //! `flusher/threads.rs` runs the rounds in a broker, `flusher/stepped.rs` in simulations and tests.
 
@@ -99,7 +101,8 @@ impl Flusher {
         urgent.max(background)
     }
 
-    /// The median duration of the recent syncs for which requests wait; `None` if there were too few.
+    /// The median duration of the recent syncs for which requests wait; `None` if there were too
+    /// few.
     pub fn sync_median(&self) -> Option<Duration> {
         self.shared.urgent.state.locked().round.sync_median(self.now())
     }
@@ -165,8 +168,8 @@ impl Shared {
         self.abandon();
     }
 
-    /// Syncs the logs of a round through the journal as far as possible, and passes their results to `done`. Returns the logs
-    /// that have to be synced in place.
+    /// Syncs the logs of a round through the journal as far as possible, and passes their results
+    /// to `done`. Returns the logs that have to be synced in place.
     fn sync_small_tails<'a>(
         &self,
         lane: &Lane,
@@ -223,13 +226,14 @@ impl Shared {
         };
         let at = partition.at();
         let mut state = lane.state.locked();
-        // If a replica was removed during its sync, another one of the same partition may exist, with its own sync in
-        // progress.
+        // If a replica was removed during its sync, another one of the same partition may exist,
+        // with its own sync in progress.
         let known = state.partitions.get(&at);
         let is_known = known.is_some_and(|known| std::ptr::addr_eq(Arc::as_ptr(known), partition));
         let is_published = is_known && !state.commit.finished([(at, outcome)]).is_empty();
         let has_failed = state.commit.has_failed();
-        // The log may already be due again without a new announcement, because it has many unsynced bytes.
+        // The log may already be due again without a new announcement, because it has many unsynced
+        // bytes.
         if is_known && !state.commit.is_dirty(&at) {
             let before = state.partitions.len();
             state.partitions.remove(&at);
@@ -240,8 +244,8 @@ impl Shared {
         let is_durable = outcome == SyncResult::Synced && !has_failed;
         assert!(is_durable || !is_published, "nothing is published after a failed sync");
         if has_failed {
-            // The directory is offline, so no further round will start or succeed. Also fail the requests that have joined in
-            // the meantime.
+            // The directory is offline, so no further round will start or succeed. Also fail the
+            // requests that have joined in the meantime.
             self.abandon();
         }
         match result {

@@ -1,9 +1,9 @@
-//! The thread that prepares what appends to the logs of one directory will need next: preallocated blocks after the ends of
-//! their segments, and the files of the next segments.
+//! The thread that prepares what appends to the logs of one directory will need next: preallocated
+//! blocks after the ends of their segments, and the files of the next segments.
 //!
-//! An append only requests the work. If the thread is late or its queue is full, a later append does the work itself, which
-//! makes it slower. The thread is separate from maintenance, because retention can take seconds, and a busy log uses up its
-//! reserve within milliseconds.
+//! An append only requests the work. If the thread is late or its queue is full, a later append
+//! does the work itself, which makes it slower. The thread is separate from maintenance, because
+//! retention can take seconds, and a busy log uses up its reserve within milliseconds.
 
 use std::io;
 use std::sync::Arc;
@@ -14,7 +14,8 @@ use thalweg_base::Tasks;
 
 use super::sync_target::SyncTarget;
 
-/// Maximum number of waiting logs. If the queue is full, the log's next append does the work itself.
+/// Maximum number of waiting logs. If the queue is full, the log's next append does the work
+/// itself.
 const WAITING_MAX: usize = 1_024;
 
 /// Requests work from the preparer of one directory. Cheap to clone.
@@ -58,7 +59,8 @@ impl Preparer {
 
     /// Requests work for the log of `partition`.
     pub(crate) fn wanted<T: SyncTarget + 'static>(&self, partition: &Arc<T>) {
-        // If the queue is full or the thread has ended, an append does the work, and a metric counts it.
+        // If the queue is full or the thread has ended, an append does the work, and a metric
+        // counts it.
         drop(self.queue.try_send(Next::Log(partition.clone())));
     }
 }

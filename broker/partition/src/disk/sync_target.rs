@@ -1,4 +1,5 @@
-//! The interface of a partition to the flusher and the preparer of its directory, so that neither depends on [`Partition`].
+//! The interface of a partition to the flusher and the preparer of its directory, so that neither
+//! depends on [`Partition`].
 //!
 //! [`Partition`]: crate::Partition
 

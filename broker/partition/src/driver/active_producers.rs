@@ -24,8 +24,9 @@ pub struct ActiveProducer {
 }
 
 impl Partition {
-    /// The producers whose state is remembered, by id. A follower knows those of the batches that it has copied.
-    /// Waits for appends, unless the disk hangs: the thread also reads from other disks.
+    /// The producers whose state is remembered, by id. A follower knows those of the batches that
+    /// it has copied. Waits for appends, unless the disk hangs: the thread also reads from other
+    /// disks.
     pub fn active_producers(&self) -> Result<Vec<ActiveProducer>, PartitionError> {
         self.check_serves(ReadFrom::AnyReplica, LeaderEpoch::UNCHECKED)?;
         let mut log = self.lock_log_unless_hanging()?;

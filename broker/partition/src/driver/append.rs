@@ -1,4 +1,5 @@
-//! Appends to one partition: validates the batch without a lock, then appends it under the `log` mutex.
+//! Appends to one partition: validates the batch without a lock, then appends it under the `log`
+//! mutex.
 
 use std::sync::Arc;
 
@@ -26,7 +27,8 @@ pub struct Accepted {
     pub log_append_time: TimestampMs,
     /// The log start.
     pub log_start: Offset,
-    /// Completes when the batch is committed. `None` if it is committed already, or if the caller does not wait.
+    /// Completes when the batch is committed. `None` if it is committed already, or if the caller
+    /// does not wait.
     pub commit: Option<Commit>,
 }
 
@@ -34,10 +36,11 @@ pub struct Accepted {
 #[derive(Debug)]
 pub enum AppendAttempt {
     Accepted(Accepted),
-    /// The batch has the sequences of a stored batch and another checksum. Compare their records, and append it again.
+    /// The batch has the sequences of a stored batch and another checksum. Compare their records,
+    /// and append it again.
     NeedsComparison(Box<Repetition>),
-    /// The batch is the first of a transaction in this partition. Get a permit, and append this batch as
-    /// [`permitted`](CheckedBatch::permitted).
+    /// The batch is the first of a transaction in this partition. Get a permit, and append this
+    /// batch as [`permitted`](CheckedBatch::permitted).
     NeedsPermit(Box<CheckedBatch>),
 }
 
@@ -66,7 +69,8 @@ impl Partition {
     }
 
     /// Validates a batch on a shared worker. Leaves a check unfinished that would take too long:
-    /// [`Recompression`](crate::Recompression) or the [`Decompressor`](crate::Decompressor) validates that batch.
+    /// [`Recompression`](crate::Recompression) or the [`Decompressor`](crate::Decompressor)
+    /// validates that batch.
     pub fn check_briefly(
         &self,
         records: &[u8],
@@ -107,14 +111,16 @@ impl Partition {
         PartitionError::Batch { name: self.to_string(), error }
     }
 
-    /// Notes that a batch has failed, or may fail before it is appended. Its producer does not continue with a later one then.
+    /// Notes that a batch has failed, or may fail before it is appended. Its producer does not
+    /// continue with a later one then.
     pub fn note_failed(&self, records: &[u8]) {
         if let Ok(header) = BatchHeader::decode(records) {
             self.resumed_sequences.locked().failed(header.producer, header.base_sequence);
         }
     }
 
-    /// Like [`Partition::try_append`], but fails with a retriable error if the batch needs another step.
+    /// Like [`Partition::try_append`], but fails with a retriable error if the batch needs another
+    /// step.
     pub fn append(
         self: &Arc<Self>,
         batch: &CheckedBatch,
@@ -125,10 +131,11 @@ impl Partition {
         self.try_append(batch, leader_epoch, wait, now)?.accepted(self)
     }
 
-    /// Appends a batch that has passed [`Partition::check`]. With `wait` the result has a future that completes when the
-    /// batch is committed.
+    /// Appends a batch that has passed [`Partition::check`]. With `wait` the result has a future
+    /// that completes when the batch is committed.
     ///
-    /// An unknown producer that seems to continue an older sequence has to repeat its batch first: see `ResumedSequences`.
+    /// An unknown producer that seems to continue an older sequence has to repeat its batch first:
+    /// see `ResumedSequences`.
     pub fn try_append(
         self: &Arc<Self>,
         batch: &CheckedBatch,
@@ -139,7 +146,8 @@ impl Partition {
         self.try_append_in(None, batch, leader_epoch, wait, now)
     }
 
-    /// Like [`Partition::try_append`], but the batch is synced and copied only after the release of `gathering`.
+    /// Like [`Partition::try_append`], but the batch is synced and copied only after the release of
+    /// `gathering`.
     pub fn try_append_in(
         self: &Arc<Self>,
         gathering: Option<&Gathering>,
@@ -181,7 +189,8 @@ impl Partition {
             }
             AppendOutcome::NeedsAbort(orphan) => {
                 drop(log);
-                // The batch follows the marker in the log, so its commit includes that of the marker.
+                // The batch follows the marker in the log, so its commit includes that of the
+                // marker.
                 self.abort_orphan(orphan, now)?;
                 return self.append_to_log(gathering, batch, leader_epoch, wait, now);
             }
@@ -225,8 +234,9 @@ impl Partition {
         confirmed.map_err(|error| self.append_failed(error.into()))
     }
 
-    /// Appends the first batches with one write, as far as they form a [run](thalweg_storage::Log::append_run). Their producers
-    /// wait for the commit. After an error, no batch was appended or the partition is offline.
+    /// Appends the first batches with one write, as far as they form a
+    /// [run](thalweg_storage::Log::append_run). Their producers wait for the commit. After an
+    /// error, no batch was appended or the partition is offline.
     pub fn append_run(
         self: &Arc<Self>,
         batches: &[&CheckedBatch],
@@ -249,8 +259,8 @@ impl Partition {
         Ok(accepted)
     }
 
-    /// Appends a batch of the broker itself, which was decided on all records below `log_end`. Writes nothing and returns
-    /// false if the log ends elsewhere.
+    /// Appends a batch of the broker itself, which was decided on all records below `log_end`.
+    /// Writes nothing and returns false if the log ends elsewhere.
     pub fn append_at(
         self: &Arc<Self>,
         log_end: Offset,

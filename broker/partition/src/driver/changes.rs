@@ -5,8 +5,9 @@
 //!     fetch:      clear flag .... read the partition
 //! ```
 //!
-//! Invariant: the fetch that clears the flag sees every change that found it set. So an idle partition costs nothing, and the
-//! queue gets at most one entry for each time that a flag is cleared.
+//! Invariant: the fetch that clears the flag sees every change that found it set. So an idle
+//! partition costs nothing, and the queue gets at most one entry for each time that a flag is
+//! cleared.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -60,8 +61,8 @@ impl Listener {
         Arc::new(Self { at, is_queued: AtomicBool::new(false), changes: Arc::clone(changes) })
     }
 
-    /// Clears the flag; the caller must read the partition afterwards. This is an atomic exchange instead of a store, so that
-    /// the caller sees a change that still found the flag set.
+    /// Clears the flag; the caller must read the partition afterwards. This is an atomic exchange
+    /// instead of a store, so that the caller sees a change that still found the flag set.
     pub(crate) fn rearm(&self) {
         self.is_queued.swap(false, Ordering::AcqRel);
     }

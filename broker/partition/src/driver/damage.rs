@@ -1,5 +1,6 @@
-//! Damaged records of one replica: what clients and the leader are told until they are repaired, the repair itself, and
-//! reads for other replicas that have damage. `replication/healer.rs` drives the repairs.
+//! Damaged records of one replica: what clients and the leader are told until they are repaired,
+//! the repair itself, and reads for other replicas that have damage. `replication/healer.rs` drives
+//! the repairs.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
@@ -36,8 +37,9 @@ impl Partition {
         tracing::error!(partition = %self, %from, %next_good, ranges = found.len(), folder = %self.reader.folder().display(), "records are damaged on the disk; check its health");
     }
 
-    /// Repairs the segment that contains `at` with the records that `find` returns, and returns the number of offsets that
-    /// can be read again. The replica keeps its role and all its intact records meanwhile. Blocks on the disk.
+    /// Repairs the segment that contains `at` with the records that `find` returns, and returns the
+    /// number of offsets that can be read again. The replica keeps its role and all its intact
+    /// records meanwhile. Blocks on the disk.
     pub fn repair(
         &self,
         at: Offset,
@@ -60,7 +62,8 @@ impl Partition {
         repaired
     }
 
-    /// Whether readers that have met this error should wait, because another replica may have the records.
+    /// Whether readers that have met this error should wait, because another replica may have the
+    /// records.
     pub fn may_repair(&self, error: &ReadError) -> bool {
         matches!(error, ReadError::Corrupt { from, is_lost: false, .. } if self.may_repair_at(*from))
     }
@@ -83,7 +86,8 @@ impl Partition {
         state.marked_end = state.marked_end.max(Some(end));
     }
 
-    /// Whether any damaged records may still be on another replica, whether this replica leads or follows.
+    /// Whether any damaged records may still be on another replica, whether this replica leads or
+    /// follows.
     pub fn needs_repair(&self) -> bool {
         self.damage().iter().any(|range| !self.is_lost(range.from))
     }
@@ -173,8 +177,8 @@ impl Partition {
         state.lost.extend(is_lost.then_some(range));
     }
 
-    /// Asks the leader for a new copy of the whole log, because the damage cannot be repaired in place. The leader first
-    /// takes this replica out of the ISR.
+    /// Asks the leader for a new copy of the whole log, because the damage cannot be repaired in
+    /// place. The leader first takes this replica out of the ISR.
     pub fn request_copy(&self) {
         self.repair_state.locked().wants_copy = true;
     }
@@ -188,8 +192,8 @@ impl Partition {
         self.is_damaged() && self.repair_state.locked().wants_copy
     }
 
-    /// Whether this replica must not fetch yet: it would join the ISR, and might be elected while it is damaged.
-    /// With a disputed epoch, its fetch would ask for a copy of the whole log.
+    /// Whether this replica must not fetch yet: it would join the ISR, and might be elected while
+    /// it is damaged. With a disputed epoch, its fetch would ask for a copy of the whole log.
     pub fn awaits_repair(&self) -> bool {
         let waits = (self.is_joining() && self.is_damaged()) || self.has_disputed_epoch();
         waits && !self.repair_state.locked().may_join
@@ -200,7 +204,8 @@ impl Partition {
         !std::mem::replace(&mut self.repair_state.locked().may_join, true)
     }
 
-    /// Ends the wait for the repair if the ISR is below its minimum, because writes fail meanwhile. Returns whether it did.
+    /// Ends the wait for the repair if the ISR is below its minimum, because writes fail meanwhile.
+    /// Returns whether it did.
     pub fn join_if_needed(&self, in_sync: usize, in_sync_min: usize) -> bool {
         // Deciding a disputed epoch takes one read, and a new copy far longer.
         let may_help = self.awaits_repair() && !self.has_disputed_epoch();
@@ -214,8 +219,8 @@ impl Partition {
         *state = RepairState { marked_end: state.marked_end, ..RepairState::default() };
     }
 
-    /// The damaged range that caused `error` for a follower at `from`. `None` for other errors, and if the damaged records
-    /// are not committed: then only a change of leader can help.
+    /// The damaged range that caused `error` for a follower at `from`. `None` for other errors, and
+    /// if the damaged records are not committed: then only a change of leader can help.
     pub fn damaged_range(&self, from: Offset, error: &PartitionError) -> Option<DamagedRange> {
         let PartitionError::Read { error: ReadError::Corrupt { next_good, .. }, .. } = error else {
             return None;
@@ -232,10 +237,11 @@ impl Partition {
         (next > from).then_some(DamagedRange { epoch, next, followers, leaders })
     }
 
-    /// The follower that goes furthest, if this leader commits nothing because no follower can copy past the damaged `range`.
+    /// The follower that goes furthest, if this leader commits nothing because no follower can copy
+    /// past the damaged `range`.
     ///
-    /// A commit needs several replicas, so the follower has every committed record. That is known only once every follower's
-    /// history was compared in this epoch.
+    /// A commit needs several replicas, so the follower has every committed record. That is known
+    /// only once every follower's history was compared in this epoch.
     pub fn follower_stopped_by(&self, range: BadRange, now: Monotonic) -> Option<BrokerId> {
         let replica = self.replica.lock().ok()?;
         let leader = replica.leader().filter(|leader| !leader.has_enough_in_sync())?;
@@ -244,8 +250,8 @@ impl Partition {
         (range.contains(log_end) && log_end >= self.high_watermark()).then_some(broker)
     }
 
-    /// Reads committed records from `from` on for another replica in the leader epoch `epoch`; `None` if this replica lacks
-    /// them too. May block on the disk.
+    /// Reads committed records from `from` on for another replica in the leader epoch `epoch`;
+    /// `None` if this replica lacks them too. May block on the disk.
     pub fn read_for_replica(
         &self,
         epoch: LeaderEpoch,
@@ -267,7 +273,8 @@ impl Partition {
         }
     }
 
-    /// The offset below which this replica has the same records as the leader of `epoch`, and knows that they are committed.
+    /// The offset below which this replica has the same records as the leader of `epoch`, and knows
+    /// that they are committed.
     fn committed_in(&self, epoch: LeaderEpoch) -> Result<Offset, PartitionError> {
         if self.check_leads(epoch).is_ok() {
             return Ok(self.high_watermark());
@@ -280,16 +287,18 @@ impl Partition {
         known.map(FollowerState::high_watermark).ok_or_else(unknown)
     }
 
-    /// Notes that no other follower has the records at `from`, which the leader of `epoch` has reported as damaged. Returns
-    /// whether they are lost, which is known only the second time.
+    /// Notes that no other follower has the records at `from`, which the leader of `epoch` has
+    /// reported as damaged. Returns whether they are lost, which is known only the second time.
     ///
-    /// All replicas may have deleted the records since the first report, for example because they are in the store. The
-    /// followers delete after their leader, so a second report rules that out.
+    /// All replicas may have deleted the records since the first report, for example because they
+    /// are in the store. The followers delete after their leader, so a second report rules that
+    /// out.
     pub fn note_not_found(&self, epoch: LeaderEpoch, from: Offset) -> bool {
         self.repair_state.locked().not_found.replace((epoch, from)) == Some((epoch, from))
     }
 
-    /// Continues after a damaged range that no replica can read. Reads of this range return an error.
+    /// Continues after a damaged range that no replica can read. Reads of this range return an
+    /// error.
     pub fn append_lost_range(
         self: &Arc<Self>,
         epoch: LeaderEpoch,

@@ -1,9 +1,10 @@
-//! Validates batches with compressed records. Small batches are validated by the thread that receives them; large ones one at
-//! a time on a separate thread. That thread also compares a batch with the stored one that has the same sequence numbers.
+//! Validates batches with compressed records. Small batches are validated by the thread that
+//! receives them; large ones one at a time on a separate thread. That thread also compares a batch
+//! with the stored one that has the same sequence numbers.
 //!
-//! A batch of a few KiB may decompress to tens of MiB, which takes tens of milliseconds and that much memory. On an async
-//! worker, that would stall all connections of the worker; on many threads at once, it would multiply the broker's memory. So
-//! a single thread with a low priority does it.
+//! A batch of a few KiB may decompress to tens of MiB, which takes tens of milliseconds and that
+//! much memory. On an async worker, that would stall all connections of the worker; on many threads
+//! at once, it would multiply the broker's memory. So a single thread with a low priority does it.
 
 use std::io;
 use std::sync::Arc;
@@ -20,11 +21,12 @@ use tokio::sync::oneshot;
 use super::partition::Partition;
 use crate::error::PartitionError;
 
-/// Maximum number of bytes that an async worker decompresses itself, which takes a few milliseconds.
+/// Maximum number of bytes that an async worker decompresses itself, which takes a few
+/// milliseconds.
 pub(crate) const SMALL_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// Maximum size of the buffer that is kept for the next large batch. Allocating and freeing tens of MiB for each batch would
-/// make the allocator hold several times as much.
+/// Maximum size of the buffer that is kept for the next large batch. Allocating and freeing tens of
+/// MiB for each batch would make the allocator hold several times as much.
 const KEPT_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Maximum number of waiting batches. Each connection has at most one; further batches are refused.
@@ -73,7 +75,8 @@ impl Decompressor {
         let check = move |scratch: &mut Scratch| {
             let needed = at.uncompressed_bytes_max();
             if scratch.held_bytes() < needed {
-                // Allocate the buffer in one step: growing it would temporarily need half as much again.
+                // Allocate the buffer in one step: growing it would temporarily need half as much
+                // again.
                 *scratch = Scratch::with_room(needed);
             }
             at.check(&records, now, scratch)

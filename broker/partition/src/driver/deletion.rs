@@ -1,9 +1,10 @@
 //! Deletes records of many partitions: leaders on request, followers as their leaders have done,
 //! and both by retention on a full disk.
 //!
-//! A leader answers a request to delete records once all in-sync replicas have reported the new log start. So a follower
-//! makes its log start durable before its next fetch. Retention or one request deletes in hundreds of logs at the same time;
-//! these share one write of their directory's checkpoint.
+//! A leader answers a request to delete records once all in-sync replicas have reported the new log
+//! start. So a follower makes its log start durable before its next fetch. Retention or one request
+//! deletes in hundreds of logs at the same time; these share one write of their directory's
+//! checkpoint.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +28,8 @@ pub struct Deletion {
     pub epoch: LeaderEpoch,
     /// The leader's log start.
     pub log_start: Offset,
-    /// Whether the leader has answered a request for a new copy with records, because it is damaged itself.
+    /// Whether the leader has answered a request for a new copy with records, because it is damaged
+    /// itself.
     pub is_copy_refused: bool,
 }
 
@@ -38,7 +40,8 @@ pub fn delete_records(
     let raised: Vec<_> = wanted.iter().map(|(it, before)| it.raise_log_start(*before)).collect();
     let partitions = || wanted.iter().map(|(partition, _)| partition);
     let changed = partitions().zip(&raised).filter(|(_, epoch)| epoch.is_ok());
-    // Afterwards each partition finds its log start stored. If this write has failed, each gets an error of its own.
+    // Afterwards each partition finds its log start stored. If this write has failed, each gets an
+    // error of its own.
     write_log_starts(&changed.map(|(partition, _)| partition));
     partitions().zip(raised).map(|(partition, epoch)| partition.store_log_start(epoch?)).collect()
 }
@@ -52,8 +55,8 @@ fn write_log_starts<'a>(
     let mut errors = Vec::new();
     for (id, dir) in directories {
         let here = partitions.clone().filter(|it| it.dir().directory_id() == id);
-        // Filter under the checkpoint's lock, under which a deleted topic removes its rows. Otherwise a removed row could be
-        // written again.
+        // Filter under the checkpoint's lock, under which a deleted topic removes its rows.
+        // Otherwise a removed row could be written again.
         let starts = here.filter(|it| !it.is_deleted()).filter_map(|it| it.log_start_row());
         errors.extend(dir.write_log_starts(starts).err().map(|error| (id, error)));
     }
@@ -61,7 +64,8 @@ fn write_log_starts<'a>(
 }
 
 /// Deletes the records below the leaders' log starts. The results have the order of `deletions`.
-/// A replica that would forget damaged batches for good asks for a new copy instead, unless that was refused.
+/// A replica that would forget damaged batches for good asks for a new copy instead, unless that
+/// was refused.
 pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, PartitionError>> {
     let mut done: Vec<_> = deletions.iter().map(Deletion::delete).collect();
     for (id, error) in write_log_starts(&deletions.iter().map(|it| &it.partition)) {
@@ -98,8 +102,8 @@ impl Deletion {
             return Ok(());
         }
         let removed = log.delete_below(to);
-        // Read the log start even after an error, which may have occurred after the deletion: the leader deletes only
-        // committed records.
+        // Read the log start even after an error, which may have occurred after the deletion: the
+        // leader deletes only committed records.
         let log_start = partition.reader().local_start();
         partition.step(&Input::LogStartRaised { log_start }, |_| {})?;
         let removed = removed.map_err(|error| partition.log_failed(error))?;
@@ -115,9 +119,10 @@ impl Partition {
         self.reader.skipped_damage().iter().any(|range| range.from < end)
     }
 
-    /// Decides that the records of the [unexplained gap](thalweg_storage::LogReader::unexplained_gap) below `start` were
-    /// deleted, because no other in-sync replica has them. Does nothing until they are known to be committed. Only for a
-    /// leader; blocks on the disk.
+    /// Decides that the records of the [unexplained
+    /// gap](thalweg_storage::LogReader::unexplained_gap) below `start` were deleted, because no
+    /// other in-sync replica has them. Does nothing until they are known to be committed. Only for
+    /// a leader; blocks on the disk.
     pub fn explain_gap(&self, start: Offset) -> Result<(), PartitionError> {
         let mut guard = self.lock_log()?;
         let epoch = self.check_leads(LeaderEpoch::UNCHECKED)?;

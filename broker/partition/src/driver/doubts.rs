@@ -1,7 +1,8 @@
-//! The partitions that this broker leads by its own metadata, although another broker may have taken them over.
+//! The partitions that this broker leads by its own metadata, although another broker may have
+//! taken them over.
 //!
-//! There are doubts only after the broker has been out of touch with the controller for seconds. Clients are then sent
-//! away, so that they ask another broker for the leader.
+//! There are doubts only after the broker has been out of touch with the controller for seconds.
+//! Clients are then sent away, so that they ask another broker for the leader.
 //!
 //! | request for a doubted partition | response |
 //! |---|---|
@@ -20,8 +21,8 @@ use thalweg_protocol::TopicPartition;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Doubted {
     pub partitions: HashSet<TopicPartition>,
-    /// Whether another controller may exist. If not, this broker still names itself as the leader, so that its records stay
-    /// readable.
+    /// Whether another controller may exist. If not, this broker still names itself as the leader,
+    /// so that its records stay readable.
     pub may_be_replaced: bool,
 }
 

@@ -1,8 +1,8 @@
 //! The follower's side of replication: appends the leader's batches, or truncates the log.
 //!
-//! Each call contains the leader epoch of its fetch, and has no effect in another epoch. A truncation first lowers the high
-//! watermark, then its checkpoint, then the log end. Otherwise a restart could treat records as committed that another
-//! leader has replaced.
+//! Each call contains the leader epoch of its fetch, and has no effect in another epoch. A
+//! truncation first lowers the high watermark, then its checkpoint, then the log end. Otherwise a
+//! restart could treat records as committed that another leader has replaced.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
@@ -21,8 +21,8 @@ use crate::state::history::{ReplicaPosition, ReplicaRecords};
 use crate::state::replica::Input;
 
 impl Partition {
-    /// The position of this replica for its next fetch. Without a leader, its leader epoch is unset. May block on the disk
-    /// until the histories were compared.
+    /// The position of this replica for its next fetch. Without a leader, its leader epoch is
+    /// unset. May block on the disk until the histories were compared.
     pub fn position(&self) -> ReplicaPosition {
         let is_disputed = self.has_disputed_epoch();
         // After a panic the replica refuses every step, so a position alone commits nothing.
@@ -32,7 +32,8 @@ impl Partition {
         let log = follower.map_or_else(|| self.log_state(), |it| *it.log());
         let compares = follower.is_some_and(|it| !it.is_compared());
         drop(replica);
-        // Ignore read errors: damage is found by other checks, and the epochs are compared in any case.
+        // Ignore read errors: damage is found by other checks, and the epochs are compared in any
+        // case.
         let checksum = || self.reader.checksum_before(log.ends.log_end).ok().flatten();
         let position = ReplicaPosition {
             leader_epoch,
@@ -47,8 +48,8 @@ impl Partition {
         if is_disputed { position.for_new_copy(self.high_watermark()) } else { position }
     }
 
-    /// Appends the response to a fetch whose history matched. Call it even if the response has no records, because it
-    /// contains the leader's high watermark.
+    /// Appends the response to a fetch whose history matched. Call it even if the response has no
+    /// records, because it contains the leader's high watermark.
     pub fn append_fetched(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -66,7 +67,8 @@ impl Partition {
         })
     }
 
-    /// Appends with `append` what follows from a response of the leader of `epoch`, and adopts the leader's offsets.
+    /// Appends with `append` what follows from a response of the leader of `epoch`, and adopts the
+    /// leader's offsets.
     pub(crate) fn append_as_follower(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -115,14 +117,16 @@ impl Partition {
     }
 
     /// The new log end. In three cases the replica drops its whole log and copies it again:
-    /// - The log is compacted, and the leader's epoch has lost committed records. If the newest value of a key is truncated,
-    ///   compaction may already have removed the older value.
-    /// - The replica was still copying a compacted log. Another leader may have removed tombstones of records that this
-    ///   replica still has.
-    /// - The replica has deleted all records that it shares with the leader, so it may no longer know their producers.
+    /// - The log is compacted, and the leader's epoch has lost committed records. If the newest
+    ///   value of a key is truncated, compaction may already have removed the older value.
+    /// - The replica was still copying a compacted log. Another leader may have removed tombstones
+    ///   of records that this replica still has.
+    /// - The replica has deleted all records that it shares with the leader, so it may no longer
+    ///   know their producers.
     ///
-    /// A `synced` log that has deleted all its records had only committed records. Unless an election has given those up, only
-    /// its last epoch is wrong, as releases up to 0.3.0 left it after a crash. A truncation to the log end removes that epoch.
+    /// A `synced` log that has deleted all its records had only committed records. Unless an
+    /// election has given those up, only its last epoch is wrong, as releases up to 0.3.0 left it
+    /// after a crash. A truncation to the log end removes that epoch.
     pub(crate) fn truncation(&self, leaders: EpochEnd) -> Result<Offset, PartitionError> {
         if self.reader.removed_tombstones_end() > self.reader.log_end() {
             return Ok(self.reader.local_start());
@@ -145,8 +149,9 @@ impl Partition {
         Ok(if to < self.reader.local_start() { Offset::ZERO } else { to })
     }
 
-    /// Drops all records and continues at `at`, the leader's log start. `state` is the leader's state for the records below.
-    /// The leader requests this only if this replica cannot be elected.
+    /// Drops all records and continues at `at`, the leader's log start. `state` is the leader's
+    /// state for the records below. The leader requests this only if this replica cannot be
+    /// elected.
     pub fn start_over(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -177,8 +182,8 @@ impl Partition {
         Ok(self.position())
     }
 
-    /// The divergence that drops this whole log, if an operator has chosen the leader's bytes: its epoch began with an unclean
-    /// election, and this replica has not joined the ISR since.
+    /// The divergence that drops this whole log, if an operator has chosen the leader's bytes: its
+    /// epoch began with an unclean election, and this replica has not joined the ISR since.
     pub fn overruled(self: &Arc<Self>, epoch: LeaderEpoch) -> Option<Divergence> {
         let replica = self.replica.lock().ok()?;
         let follower = replica.follower().filter(|it| it.following().unclean_epoch == epoch)?;
@@ -187,11 +192,11 @@ impl Partition {
         (follower.may_follow_loss() && self.is_joining()).then_some(divergence)
     }
 
-    /// Stops following in this epoch, because the leader has other bytes at the same offsets and epochs. Truncates nothing,
-    /// so that both logs can be compared.
+    /// Stops following in this epoch, because the leader has other bytes at the same offsets and
+    /// epochs. Truncates nothing, so that both logs can be compared.
     ///
-    /// Fails with [`PartitionError::Repairing`] if this replica's last batch is damaged, which explains the difference. The
-    /// next position then has no checksum. May block on the disk.
+    /// Fails with [`PartitionError::Repairing`] if this replica's last batch is damaged, which
+    /// explains the difference. The next position then has no checksum. May block on the disk.
     pub fn halt(&self, epoch: LeaderEpoch) -> Result<(), PartitionError> {
         let offset = self.reader.log_end().plus(-1);
         if matches!(self.reader.is_damaged_at(offset), Ok(true)) {
@@ -202,14 +207,15 @@ impl Partition {
         self.step(&Input::Halt, |_| {})
     }
 
-    /// Whether this follower has stopped for the rest of the epoch, because its log contradicts the leader's.
+    /// Whether this follower has stopped for the rest of the epoch, because its log contradicts the
+    /// leader's.
     pub fn is_halted(&self) -> bool {
         let Ok(replica) = self.replica.lock() else { return false };
         replica.follower().is_some_and(FollowerState::is_halted)
     }
 
-    /// Rejects results of another epoch, and everything once the replica has halted. The caller holds the `log` lock, under
-    /// which the role changes.
+    /// Rejects results of another epoch, and everything once the replica has halted. The caller
+    /// holds the `log` lock, under which the role changes.
     pub(crate) fn check_follows(&self, epoch: LeaderEpoch) -> Result<(), PartitionError> {
         let replica = self.replica.lock().map_err(|_| self.poisoned())?;
         let name = || self.to_string();

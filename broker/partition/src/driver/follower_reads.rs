@@ -1,7 +1,9 @@
-//! Consumers that read from a follower: the leader's choice of that follower, and the follower's part.
+//! Consumers that read from a follower: the leader's choice of that follower, and the follower's
+//! part.
 //!
-//! A follower returns committed records or sends the consumer back to the leader. It never reports an offset as out of
-//! range, truncated or damaged, because consumers then reset their position or skip records.
+//! A follower returns committed records or sends the consumer back to the leader. It never reports
+//! an offset as out of range, truncated or damaged, because consumers then reset their position or
+//! skip records.
 
 use std::sync::atomic::Ordering;
 
@@ -11,8 +13,8 @@ use super::partition::Partition;
 use crate::error::PartitionError;
 
 impl Partition {
-    /// Chooses the first of `candidates` that can serve a consumer at `offset`, if this replica leads. For the rest of the
-    /// epoch, the followers are then informed of each commit at once.
+    /// Chooses the first of `candidates` that can serve a consumer at `offset`, if this replica
+    /// leads. For the rest of the epoch, the followers are then informed of each commit at once.
     pub fn choose_read_replica(
         &self,
         mut candidates: impl Iterator<Item = BrokerId>,
@@ -36,7 +38,8 @@ impl Partition {
         self.follower_read_epoch.load(Ordering::Acquire) == self.leading.load(Ordering::Acquire)
     }
 
-    /// The epoch in which this replica may serve a consumer as a follower. `known` is the consumer's leader epoch, or -1.
+    /// The epoch in which this replica may serve a consumer as a follower. `known` is the
+    /// consumer's leader epoch, or -1.
     pub(crate) fn serves_as_follower(&self, known: LeaderEpoch) -> Option<LeaderEpoch> {
         if self.leads_in(LeaderEpoch::FIRST) || self.is_joining() {
             return None;
@@ -49,8 +52,8 @@ impl Partition {
         (known == LeaderEpoch::UNCHECKED || known == epoch).then_some(epoch)
     }
 
-    /// Accepts the result of a read that this follower began in `epoch`. Checks the role again, because the log may have been
-    /// truncated during the read.
+    /// Accepts the result of a read that this follower began in `epoch`. Checks the role again,
+    /// because the log may have been truncated during the read.
     pub(crate) fn check_follower_read<T>(
         &self,
         epoch: LeaderEpoch,

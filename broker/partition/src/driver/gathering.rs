@@ -1,7 +1,8 @@
 //! Lets the appends of many requests share one round of syncs and replication.
 //!
-//! A leader *announces* new records to its flusher and to the sessions of its followers. A gathering postpones only that. The
-//! records are in their logs at once, and count as committed by the same rules as all others.
+//! A leader *announces* new records to its flusher and to the sessions of its followers. A
+//! gathering postpones only that. The records are in their logs at once, and count as committed by
+//! the same rules as all others.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
@@ -12,7 +13,8 @@ use thalweg_protocol::LeaderEpoch;
 use super::partition::Partition;
 use crate::disk::flusher::append_together;
 
-/// Partitions whose new records are not announced yet. Its creator has to [release](Self::release) it in time.
+/// Partitions whose new records are not announced yet. Its creator has to [release](Self::release)
+/// it in time.
 #[derive(Debug)]
 pub struct Gathering {
     /// `None` after the release.
@@ -29,7 +31,8 @@ impl Gathering {
     /// Announces all records. Later appends announce their records at once.
     pub fn release(&self) {
         let partitions = self.partitions.locked().take().unwrap_or_default();
-        // A new role has announced the records already, and a replica without a role may be deleted.
+        // A new role has announced the records already, and a replica without a role may be
+        // deleted.
         let led = partitions.iter().filter(|partition| partition.leads_in(LeaderEpoch::FIRST));
         append_together(|| led.for_each(|partition| partition.announce(None)));
     }

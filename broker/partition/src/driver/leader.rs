@@ -28,8 +28,8 @@ impl<'a> Growth<'a> {
 }
 
 impl Partition {
-    /// Locks the log for any writer but a copier, and returns the leader epoch. An append that `waits` for its commit also
-    /// needs enough in-sync replicas.
+    /// Locks the log for any writer but a copier, and returns the leader epoch. An append that
+    /// `waits` for its commit also needs enough in-sync replicas.
     pub(crate) fn lock_for_append(
         self: &Arc<Self>,
         leader_epoch: LeaderEpoch,
@@ -53,7 +53,8 @@ impl Partition {
         leader_epoch: LeaderEpoch,
     ) -> Result<(LockedLog<'_>, LeaderEpoch), PartitionError> {
         if !self.log.is_poisoned() {
-            // Check before waiting for the lock: a hanging disk may block it long after another broker has taken over.
+            // Check before waiting for the lock: a hanging disk may block it long after another
+            // broker has taken over.
             self.check_leads(leader_epoch)?;
         }
         let log = self.lock_log()?;
@@ -70,8 +71,9 @@ impl Partition {
         })
     }
 
-    /// Reports the log end to the replica, unlocks the log, and has new records synced and copied. Returns a future that
-    /// completes when the high watermark reaches `awaited`, unless it has done so already.
+    /// Reports the log end to the replica, unlocks the log, and has new records synced and copied.
+    /// Returns a future that completes when the high watermark reaches `awaited`, unless it has
+    /// done so already.
     pub(crate) fn finish_append(
         self: &Arc<Self>,
         log: LockedLog<'_>,
@@ -84,7 +86,8 @@ impl Partition {
         Ok(commit)
     }
 
-    /// Like [`finish_append`](Self::finish_append), for several offsets. Each offset comes with the place for its future.
+    /// Like [`finish_append`](Self::finish_append), for several offsets. Each offset comes with the
+    /// place for its future.
     pub(crate) fn finish_appends<'a>(
         self: &Arc<Self>,
         mut log: LockedLog<'_>,
@@ -97,7 +100,8 @@ impl Partition {
         log.check()?;
         let mut committed = 0;
         self.step(&Input::Appended { epoch, log_end: self.reader.log_end() }, |_| {
-            // Under the replica's lock, so that the high watermark cannot pass the offset in between.
+            // Under the replica's lock, so that the high watermark cannot pass the offset in
+            // between.
             for (end, commit) in awaited {
                 *commit = (self.high_watermark() < end).then(|| self.waiters.wait_for_commit(end));
                 committed += u64::from(commit.is_none());

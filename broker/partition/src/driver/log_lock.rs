@@ -1,5 +1,5 @@
-//! The mutex of a partition's log. The directory counts the threads that hold it or wait for it, so that a disk that blocks
-//! one of them is noticed.
+//! The mutex of a partition's log. The directory counts the threads that hold it or wait for it, so
+//! that a disk that blocks one of them is noticed.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::Ordering;
@@ -17,8 +17,8 @@ use crate::error::PartitionError;
 /// The pause between two attempts to lock the log for a new role.
 const LOCK_RETRY: Duration = Duration::from_micros(100);
 
-/// The locked log; `None` once it is closed. Checks the invariants of a changed log before it is unlocked, and
-/// syncs the log if too many files are unsynced.
+/// The locked log; `None` once it is closed. Checks the invariants of a changed log before it is
+/// unlocked, and syncs the log if too many files are unsynced.
 #[derive(Debug)]
 pub(crate) struct LockedLog<'a> {
     log: MutexGuard<'a, Option<Log>>,
@@ -38,7 +38,8 @@ impl<'a> LockedLog<'a> {
         Ok(Self { log, partition, is_changed: false, _operation: operation })
     }
 
-    /// Takes the partition offline if the log violates an invariant. Appends call this before their records count.
+    /// Takes the partition offline if the log violates an invariant. Appends call this before their
+    /// records count.
     pub(crate) fn check(&mut self) -> Result<(), PartitionError> {
         let is_changed = std::mem::take(&mut self.is_changed);
         let Some(log) = self.log.as_mut().filter(|_| is_changed) else { return Ok(()) };
@@ -55,7 +56,8 @@ impl Drop for LockedLog<'_> {
         let reader = self.partition.reader();
         reader.note_change();
         if reader.exceeds_open_files() && self.log.is_some() {
-            // A failure takes the directory offline, and the flusher reports it to the waiting requests.
+            // A failure takes the directory offline, and the flusher reports it to the waiting
+            // requests.
             drop(block_here(|| reader.sync()));
         }
     }
@@ -64,14 +66,16 @@ impl Drop for LockedLog<'_> {
 impl Partition {
     pub(crate) fn lock_log(&self) -> Result<LockedLog<'_>, PartitionError> {
         let operation = self.directory.begin_change();
-        // The holder may wait for the descriptors of connections, which close only while their tasks run.
+        // The holder may wait for the descriptors of connections, which close only while their
+        // tasks run.
         let is_waiting = self.dir().fs().waiter().is_some_and(Waiter::is_waiting);
         let log = if is_waiting { block_here(|| self.log.lock()) } else { self.log.lock() };
         LockedLog::new(self, log.map_err(|_| self.poisoned())?, operation)
     }
 
-    /// Locks the log for a new role. If its disk hangs, fails instead of waiting, so that the replicas on other disks get
-    /// their roles. Until the next attempt the replica does not lead, and its waiting requests fail.
+    /// Locks the log for a new role. If its disk hangs, fails instead of waiting, so that the
+    /// replicas on other disks get their roles. Until the next attempt the replica does not lead,
+    /// and its waiting requests fail.
     pub(crate) fn lock_log_for_role(&self) -> Result<LockedLog<'_>, PartitionError> {
         let locked = self.lock_log_unless_hanging();
         if matches!(locked, Err(PartitionError::DiskHangs { .. })) {

@@ -1,4 +1,5 @@
-//! The part of a partition in a mirror: the appends of copiers, the refusal of all other writers, and the seal.
+//! The part of a partition in a mirror: the appends of copiers, the refusal of all other writers,
+//! and the seal.
 //!
 //! ```text
 //!     mirror:     |batches of the source, some in open transactions|
@@ -6,8 +7,8 @@
 //!                  ^ the origin, below the end epoch                ^ the end epoch, or a later one
 //! ```
 //!
-//! The state of the mirror changes with the leader epoch, under the `log` lock. So no copied batch follows a seal of the
-//! promotion, and no batch of ours precedes it.
+//! The state of the mirror changes with the leader epoch, under the `log` lock. So no copied batch
+//! follows a seal of the promotion, and no batch of ours precedes it.
 
 use std::sync::Arc;
 
@@ -36,7 +37,8 @@ pub struct MirroredAppend {
 }
 
 impl MirroredAppend {
-    /// Whether it writes nothing. No commit then shows that this broker still leads, so the caller has to make sure of that.
+    /// Whether it writes nothing. No commit then shows that this broker still leads, so the caller
+    /// has to make sure of that.
     pub fn is_empty(&self) -> bool {
         self.batches.is_empty() && self.fill_to <= self.expected_end
     }
@@ -47,7 +49,8 @@ impl MirroredAppend {
 pub struct AcceptedMirrored {
     pub epoch: LeaderEpoch,
     pub log_end: Offset,
-    /// Completes when `log_end` is committed; the copier must not learn of it earlier. `None` if it is committed already.
+    /// Completes when `log_end` is committed; the copier must not learn of it earlier. `None` if it
+    /// is committed already.
     pub commit: Option<Commit>,
 }
 
@@ -67,8 +70,8 @@ impl Partition {
         self.mirror.is_mirror()
     }
 
-    /// Appends the batches of the source, if this is a mirror that ends at the expected end. That one rule refuses repeated
-    /// requests and rival copiers. May block on the disk.
+    /// Appends the batches of the source, if this is a mirror that ends at the expected end. That
+    /// one rule refuses repeated requests and rival copiers. May block on the disk.
     pub fn append_mirrored(
         self: &Arc<Self>,
         append: &MirroredAppend,
@@ -106,11 +109,13 @@ impl Partition {
         Ok(AcceptedMirrored { epoch, log_end, commit })
     }
 
-    /// The offsets for the response to an append in `epoch`, after its commit. May block on the disk if the topic is tiered.
+    /// The offsets for the response to an append in `epoch`, after its commit. May block on the
+    /// disk if the topic is tiered.
     pub fn mirror_ends(&self, epoch: LeaderEpoch) -> Result<MirrorEnds, PartitionError> {
         let (log_start, high_watermark) = (self.log_start(), self.high_watermark());
         let last_stable = self.reader.last_stable_offset(high_watermark);
-        // Check afterwards. The aborts of a promotion raise the last stable offset, although the source's output is lost.
+        // Check afterwards. The aborts of a promotion raise the last stable offset, although the
+        // source's output is lost.
         self.check_leads(epoch)?;
         self.check_is_mirror(epoch)?;
         let mut unsaved_bytes = 0;
@@ -130,8 +135,8 @@ impl Partition {
         if is_mirror { Ok(()) } else { Err(PartitionError::NotMirror { name: self.to_string() }) }
     }
 
-    /// Whether transactions are open although all records are deleted. If the source has deleted more, it may have deleted
-    /// their markers, and they would hold readers back for ever.
+    /// Whether transactions are open although all records are deleted. If the source has deleted
+    /// more, it may have deleted their markers, and they would hold readers back for ever.
     fn has_only_deleted_transactions(&self) -> bool {
         let mut is_emptied = self.log_start() >= self.reader.log_end();
         if planted(Defect::SealAnyGap) {
@@ -173,7 +178,8 @@ impl Partition {
         is_foreign
     }
 
-    /// Seals a promoted log without waiting for an append, so that its open transactions hold no reader back.
+    /// Seals a promoted log without waiting for an append, so that its open transactions hold no
+    /// reader back.
     pub(crate) fn seal_if_needed(self: &Arc<Self>) {
         if self.mirror.end_epoch() == LeaderEpoch::UNCHECKED {
             return;
@@ -183,7 +189,8 @@ impl Partition {
         }
     }
 
-    /// Aborts the open transactions, and appends the seal. If this broker stops in between, the next leader does the rest.
+    /// Aborts the open transactions, and appends the seal. If this broker stops in between, the
+    /// next leader does the rest.
     pub(crate) fn seal(
         self: &Arc<Self>,
         mut guard: LockedLog<'_>,

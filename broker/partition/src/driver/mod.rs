@@ -1,4 +1,5 @@
-//! The driver of a replica: appends to its log and reads it, steps its state machine, and executes the effects.
+//! The driver of a replica: appends to its log and reads it, steps its state machine, and executes
+//! the effects.
 
 pub(crate) mod active_producers;
 pub(crate) mod append;

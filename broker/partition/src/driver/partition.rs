@@ -1,4 +1,5 @@
-//! The driver of one replica: its log and the pure [`Replica`], each under a mutex, and the values that they publish.
+//! The driver of one replica: its log and the pure [`Replica`], each under a mutex, and the values
+//! that they publish.
 //!
 //! Its operations are in `append.rs`, `read.rs`, `role.rs`, `transactions.rs` and `mirror.rs`.
 
@@ -87,7 +88,8 @@ pub struct Partition {
     pub(crate) resumed_sequences: Mutex<ResumedSequences>,
     /// Independent fields, so a panic cannot leave them inconsistent.
     pub(crate) repair_state: Mutex<RepairState>,
-    /// The cleaned end of the damaged log that a new copy replaces, until that copy is compacted; otherwise 0.
+    /// The cleaned end of the damaged log that a new copy replaces, until that copy is compacted;
+    /// otherwise 0.
     pub(crate) replaced_cleaned_end: AtomicI64,
     head: Mutex<Option<Head>>,
     /// Those of the last object of the head.
@@ -104,17 +106,18 @@ pub struct Partition {
     pub(crate) mirror: PublishedMirrorState,
     /// Whether other replicas follow this leader.
     pub(crate) has_followers: AtomicBool,
-    /// Whether this replica is outside the ISR. It joins with a synced log, even in a `replicated` topic.
+    /// Whether this replica is outside the ISR. It joins with a synced log, even in a `replicated`
+    /// topic.
     pub(crate) is_joining: AtomicBool,
-    /// Whether the end of the log was missing when it was opened, until a leader has accepted its history. The folder may be
-    /// an older copy, which the stored high watermark does not describe.
+    /// Whether the end of the log was missing when it was opened, until a leader has accepted its
+    /// history. The folder may be an older copy, which the stored high watermark does not describe.
     pub(crate) lacks_tail: AtomicBool,
     /// Whether the log ended with damage when it was opened, until it is repaired.
     pub(crate) had_damaged_tail: AtomicBool,
     /// Whether this follower had all committed records after its last fetch.
     pub(crate) has_caught_up: AtomicBool,
-    /// The last epoch in which this leader has sent a consumer to a follower, or this follower has served a consumer.
-    /// Written under the `replica` lock.
+    /// The last epoch in which this leader has sent a consumer to a follower, or this follower has
+    /// served a consumer. Written under the `replica` lock.
     pub(crate) follower_read_epoch: AtomicI32,
     /// The ticks until this replica is idle, or 0 if it is. Used under the `replica` lock.
     pub(crate) ticks_left: AtomicU8,
@@ -124,7 +127,8 @@ pub struct Partition {
     dirty: Announced,
     /// Whether its topic was deleted.
     deleted: AtomicBool,
-    /// Why it is out of service until the next start: a violated invariant, or a panic under one of its locks.
+    /// Why it is out of service until the next start: a violated invariant, or a panic under one of
+    /// its locks.
     offline: OnceLock<String>,
     pub(crate) traffic: TopicSeries,
     figures: PartitionMetrics,
@@ -220,8 +224,9 @@ impl Partition {
         batches.last().map(|batch| batch.last)
     }
 
-    /// Deletes the records below `before`, or all committed ones. The new log start is durable when this returns. Blocks on
-    /// the disk. A tiered partition fails with [`PartitionError::StartNotCommitted`] until its head has the new log start.
+    /// Deletes the records below `before`, or all committed ones. The new log start is durable when
+    /// this returns. Blocks on the disk. A tiered partition fails with
+    /// [`PartitionError::StartNotCommitted`] until its head has the new log start.
     pub fn delete_below(&self, before: Option<Offset>) -> Result<Offset, PartitionError> {
         let epoch = self.raise_log_start(before)?;
         self.store_log_start(epoch)
@@ -259,8 +264,8 @@ impl Partition {
     /// The second half: makes the log start durable, and returns it.
     pub(crate) fn store_log_start(&self, epoch: LeaderEpoch) -> Result<Offset, PartitionError> {
         let log_start = self.reader.local_start();
-        // Read the log start under the checkpoint's lock. Otherwise the later of two concurrent deletions could write the
-        // older value.
+        // Read the log start under the checkpoint's lock. Otherwise the later of two concurrent
+        // deletions could write the older value.
         let starts = std::iter::once(self).filter_map(Self::log_start_row);
         self.dir()
             .write_log_starts(starts)
@@ -270,7 +275,8 @@ impl Partition {
         Ok(self.log_start().min(log_start))
     }
 
-    /// Counts the deletion, and notifies the followers so that they delete the same records. Consumers learn the new log start.
+    /// Counts the deletion, and notifies the followers so that they delete the same records.
+    /// Consumers learn the new log start.
     pub(crate) fn count_removed(&self, removed: &DeletedSegments) {
         self.directory.metrics().removed_segments.increment(removed.segments as u64);
         self.waiters.wake_readers();
@@ -302,13 +308,14 @@ impl Partition {
         Ok(())
     }
 
-    /// Commits only synced records from now on, before the other settings [change](Self::alter). Does not wait for a disk.
+    /// Commits only synced records from now on, before the other settings [change](Self::alter).
+    /// Does not wait for a disk.
     pub fn require_syncs(&self) -> Result<(), PartitionError> {
         self.step(&Input::DurabilityChanged(Durability::Synced), |_| {})
     }
 
-    /// Its row in the checkpoint of log starts; call it under the checkpoint's lock. `None` during a truncation, which may
-    /// have written a newer row already.
+    /// Its row in the checkpoint of log starts; call it under the checkpoint's lock. `None` during
+    /// a truncation, which may have written a newer row already.
     pub(crate) fn log_start_row(&self) -> Option<(TopicPartition, Offset)> {
         Some((self.at, self.reader.local_start_to_checkpoint()?))
     }
@@ -351,10 +358,11 @@ impl Partition {
         Ok(removed.segments)
     }
 
-    /// Takes a deleted partition out of use before its folder is removed: removes it from the checkpoints, and counts the
-    /// bytes that readers still hold.
+    /// Takes a deleted partition out of use before its folder is removed: removes it from the
+    /// checkpoints, and counts the bytes that readers still hold.
     pub fn delete(&self) -> Result<(), PartitionError> {
-        // Set this before its rows are removed, so that a concurrent write of the checkpoint does not restore them.
+        // Set this before its rows are removed, so that a concurrent write of the checkpoint does
+        // not restore them.
         self.deleted.store(true, Ordering::Release);
         let closed = self.close();
         self.reader.discard();
@@ -398,7 +406,8 @@ impl Partition {
         self.go_offline("an earlier fault left it in doubt; restart the broker".to_owned())
     }
 
-    /// Takes the replica offline after a violation in its log or its state. Call it without the `replica` lock.
+    /// Takes the replica offline after a violation in its log or its state. Call it without the
+    /// `replica` lock.
     pub(crate) fn violated(&self, violation: Violation) -> PartitionError {
         let reason =
             format!("{violation}; report this bug with the broker's log, and restart the broker");
@@ -417,7 +426,8 @@ impl Partition {
         PartitionError::Offline { name: self.to_string(), reason: reason.clone() }
     }
 
-    /// Why a bug has taken this replica out of service, if one has. The replica then neither leads nor follows.
+    /// Why a bug has taken this replica out of service, if one has. The replica then neither leads
+    /// nor follows.
     pub fn offline_reason(&self) -> Option<&str> {
         self.offline.get().map(String::as_str)
     }
@@ -451,8 +461,8 @@ impl Partition {
     }
 }
 
-/// Brings the log's times up to date, and returns the time against which its records and producers may expire. The caller
-/// holds the log, so no append has a later time.
+/// Brings the log's times up to date, and returns the time against which its records and producers
+/// may expire. The caller holds the log, so no append has a later time.
 pub(crate) fn prepare_expiry(log: &mut Log, clock: &dyn Clock) -> Option<TimestampMs> {
     let now = clock.expiry_time();
     if let Some(now) = now {

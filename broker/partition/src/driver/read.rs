@@ -1,6 +1,7 @@
 //! Reads from one partition: records from an offset on, offsets by time, ends of epochs.
 //!
-//! A leader takes no lock of the partition: it uses only the log's reader and the published high watermark.
+//! A leader takes no lock of the partition: it uses only the log's reader and the published high
+//! watermark.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,9 +23,11 @@ const HEADERS_PIECE_BYTES: usize = 8 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadFrom {
     Leader,
-    /// For consumers in this broker's rack. A follower serves them while it is in the ISR and its history matches.
+    /// For consumers in this broker's rack. A follower serves them while it is in the ISR and its
+    /// history matches.
     InSyncReplica,
-    /// For tools that compare replicas. A follower has the records below the high watermark that it knows.
+    /// For tools that compare replicas. A follower has the records below the high watermark that it
+    /// knows.
     AnyReplica,
 }
 
@@ -52,11 +55,13 @@ pub struct Fetched {
     pub high_watermark: Offset,
     /// With [`Isolation::ReadCommitted`], consumers read below it.
     pub last_stable_offset: Offset,
-    /// The aborted transactions that have records in the result, by first offset. Empty for [`Isolation::ReadUncommitted`].
+    /// The aborted transactions that have records in the result, by first offset. Empty for
+    /// [`Isolation::ReadUncommitted`].
     pub aborted: Vec<AbortedTransaction>,
     /// The log start.
     pub log_start: Offset,
-    /// The follower from which the consumer should read instead, as chosen by [`Partition::choose_read_replica`].
+    /// The follower from which the consumer should read instead, as chosen by
+    /// [`Partition::choose_read_replica`].
     pub preferred_replica: Option<BrokerId>,
     /// The offset below which this reader may read.
     readable_end: Offset,
@@ -79,8 +84,8 @@ struct FetchedRecords {
 pub enum OffsetQuery {
     /// The log start.
     Earliest,
-    /// The high watermark or the last stable offset, by the isolation. The log end if [any replica](ReadFrom::AnyReplica)
-    /// may answer.
+    /// The high watermark or the last stable offset, by the isolation. The log end if [any
+    /// replica](ReadFrom::AnyReplica) may answer.
     Latest,
     /// The record with the largest timestamp.
     MaxTimestamp,
@@ -131,8 +136,8 @@ impl From<TimedOffset> for Found {
 }
 
 impl Partition {
-    /// Reads committed records from an offset on. May block on the disk. If only the store has the records, the result names
-    /// the [remote read](Fetched::remote) instead.
+    /// Reads committed records from an offset on. May block on the disk. If only the store has the
+    /// records, the result names the [remote read](Fetched::remote) instead.
     pub fn fetch(&self, request: &ReadRequest) -> Result<Fetched, PartitionError> {
         self.fetch_by(request, |below| {
             let ReadRequest { offset, bytes_max, at_least_one, .. } = *request;
@@ -144,7 +149,8 @@ impl Partition {
         })
     }
 
-    /// Like [`Partition::fetch`], but returns `None` instead of blocking on the disk or verifying many records.
+    /// Like [`Partition::fetch`], but returns `None` instead of blocking on the disk or verifying
+    /// many records.
     pub fn fetch_now(&self, request: &ReadRequest) -> Result<Option<Fetched>, PartitionError> {
         let mut is_cold = false;
         let fetched = self.fetch_by(request, |below| {
@@ -187,7 +193,8 @@ impl Partition {
             high_watermark = self.reader.log_end();
         }
         let log_start = self.log_start();
-        // A new leader's high watermark lags at first, so consumers may have read beyond it. Let them wait.
+        // A new leader's high watermark lags at first, so consumers may have read beyond it. Let
+        // them wait.
         let mut waits = request.offset <= self.reader.log_end();
         if planted(Defect::RefuseAboveHighWatermark) {
             waits = false;
@@ -235,7 +242,8 @@ impl Partition {
         PartitionError::OutOfRange { name: self.to_string(), offset, log_start, high_watermark }
     }
 
-    /// Finds an end of the log, or an offset by time among the records on the disk. May block on the disk.
+    /// Finds an end of the log, or an offset by time among the records on the disk. May block on
+    /// the disk.
     pub fn find_offset(
         &self,
         query: OffsetQuery,
@@ -313,10 +321,12 @@ impl Partition {
         Ok(self.reader.epoch_end(wanted).map(|found| (found.epoch, found.end)))
     }
 
-    /// Like [`Partition::epoch_end`], but the current epoch counts even before its first record, and so do earlier epochs of a
-    /// log without records. `None` only for an epoch that has not begun, and for -1.
+    /// Like [`Partition::epoch_end`], but the current epoch counts even before its first record,
+    /// and so do earlier epochs of a log without records. `None` only for an epoch that has not
+    /// begun, and for -1.
     ///
-    /// An epoch of a mirror's source ends at the log end, so that a consumer that has stored it keeps its position.
+    /// An epoch of a mirror's source ends at the log end, so that a consumer that has stored it
+    /// keeps its position.
     pub fn leadership_end(
         &self,
         wanted: LeaderEpoch,
@@ -326,14 +336,16 @@ impl Partition {
         if !(LeaderEpoch::FIRST..=current).contains(&wanted) {
             return Ok(None);
         }
-        // Read the log end first. Otherwise an earlier epoch of an empty log could end behind a new record.
+        // Read the log end first. Otherwise an earlier epoch of an empty log could end behind a new
+        // record.
         let log_end = self.reader.log_end();
         let has_ended = wanted < current && !self.is_foreign(wanted);
         let found = self.reader.epoch_end(wanted).filter(|_| has_ended);
         Ok(Some(found.map_or((wanted, log_end), |found| (found.epoch, found.end))))
     }
 
-    /// The current leader epoch; an error if this replica may not answer, or if the request's epoch differs.
+    /// The current leader epoch; an error if this replica may not answer, or if the request's epoch
+    /// differs.
     pub(crate) fn check_serves(
         &self,
         from: ReadFrom,
@@ -351,7 +363,8 @@ impl Partition {
         }
     }
 
-    /// Detects that the reader's last record was truncated in this log since it was read: its epoch ends earlier here.
+    /// Detects that the reader's last record was truncated in this log since it was read: its epoch
+    /// ends earlier here.
     fn check_history(&self, request: &ReadRequest) -> Result<(), PartitionError> {
         if request.last_epoch == LeaderEpoch::UNCHECKED || self.has_read_own_record(request) {
             return Ok(());
@@ -379,8 +392,8 @@ impl Partition {
         self.settings.load().mirror.is_foreign(epoch)
     }
 
-    /// Whether the reader's last record is a committed record of this leader. Most partitions of a large fetch are idle, and
-    /// this check saves them the cache misses of the epoch table.
+    /// Whether the reader's last record is a committed record of this leader. Most partitions of a
+    /// large fetch are idle, and this check saves them the cache misses of the epoch table.
     fn has_read_own_record(&self, request: &ReadRequest) -> bool {
         request.last_epoch.get() == self.leading.load(Ordering::Acquire)
             && (0..request.offset.get()).contains(&self.epoch_start.load(Ordering::Acquire))
@@ -425,7 +438,8 @@ fn readable_end(
     }
     match isolation {
         Isolation::ReadUncommitted => high_watermark,
-        // The log start of a follower may be above its high watermark for a moment, and then so is the last stable offset.
+        // The log start of a follower may be above its high watermark for a moment, and then so is
+        // the last stable offset.
         Isolation::ReadCommitted => last_stable_offset.min(high_watermark),
     }
 }
@@ -442,7 +456,8 @@ impl Fetched {
         Self { aborted: Vec::new(), records: None, ..*self }
     }
 
-    /// The read that the store must serve. Until it is [filled](Self::fill), the result has no records.
+    /// The read that the store must serve. Until it is [filled](Self::fill), the result has no
+    /// records.
     pub fn remote(&self) -> Option<&RemoteRead> {
         self.records.as_ref()?.remote.as_deref()
     }

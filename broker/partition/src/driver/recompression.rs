@@ -1,7 +1,7 @@
 //! Compresses batches again for topics whose `compression.type` is not that of the producer.
 //!
-//! That takes milliseconds for each batch, so it happens on blocking threads. Their number is limited, and with it the memory,
-//! because a batch can be much larger when it is decompressed.
+//! That takes milliseconds for each batch, so it happens on blocking threads. Their number is
+//! limited, and with it the memory, because a batch can be much larger when it is decompressed.
 
 use std::num::NonZero;
 use std::sync::{Arc, Mutex};
@@ -18,12 +18,12 @@ use super::partition::Partition;
 use crate::error::PartitionError;
 use crate::settings::Codec;
 
-/// The maximum number of batches that are compressed at a time. Each needs up to 64 MiB before and after it, and the tables of
-/// its codec.
+/// The maximum number of batches that are compressed at a time. Each needs up to 64 MiB before and
+/// after it, and the tables of its codec.
 const THREADS_MAX: usize = 4;
 
-/// The highest level of zstd that is used. Its tables need about 80 MiB for a large batch, and those of level 22 eight
-/// times as much.
+/// The highest level of zstd that is used. Its tables need about 80 MiB for a large batch, and
+/// those of level 22 eight times as much.
 const ZSTD_LEVEL_MAX: i32 = 19;
 
 /// Compresses batches on other threads. Cheap to clone.
@@ -44,7 +44,8 @@ impl Default for Recompression {
 }
 
 impl Recompression {
-    /// Validates a batch for `partition`, and compresses it with the codec that [`Partition::codec_for`] has returned.
+    /// Validates a batch for `partition`, and compresses it with the codec that
+    /// [`Partition::codec_for`] has returned.
     pub async fn run(
         &self,
         partition: &Arc<Partition>,

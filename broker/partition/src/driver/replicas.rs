@@ -1,5 +1,5 @@
-//! The leader's side of replication: compares histories, serves records up to the log end, and tracks the progress of
-//! followers.
+//! The leader's side of replication: compares histories, serves records up to the log end, and
+//! tracks the progress of followers.
 //!
 //! Each call contains the exact leader epoch, because progress under another leader does not count.
 
@@ -21,8 +21,9 @@ use crate::state::replica::Input;
 impl Partition {
     /// Compares a follower's history with this log. If they match, records the follower's progress.
     ///
-    /// The fetches of a follower must be processed in the order in which it sent them; the caller rejects fetches of older
-    /// sessions. Otherwise a late fetch would count records that the follower has dropped to start over.
+    /// The fetches of a follower must be processed in the order in which it sent them; the caller
+    /// rejects fetches of older sessions. Otherwise a late fetch would count records that the
+    /// follower has dropped to start over.
     pub fn follower_fetched(
         self: &Arc<Self>,
         follower: Follower,
@@ -36,7 +37,8 @@ impl Partition {
         }
         leads?;
         self.check_replica(follower.broker)?;
-        // Read the ends before the epochs. Otherwise an epoch that begins in between would seem to end before its start.
+        // Read the ends before the epochs. Otherwise an epoch that begins in between would seem to
+        // end before its start.
         let (log_start, log_end) = (self.reader.local_start(), self.reader.log_end());
         let epochs = self.reader.epochs();
         let log = LeaderLog { log_start, log_end, epochs: &epochs };
@@ -78,8 +80,8 @@ impl Partition {
                     let leader = replica.leader();
                     is_electable = leader.is_some_and(|it| it.is_electable(follower.broker));
                 })?;
-                // An electable follower must not drop records that an election may need. An image has to remove it from the
-                // ISR first.
+                // An electable follower must not drop records that an election may need. An image
+                // has to remove it from the ISR first.
                 if is_electable && check != HistoryCheck::Contradicts {
                     let name = self.to_string();
                     return Err(PartitionError::StillElectable { name, broker: follower.broker });
@@ -89,16 +91,17 @@ impl Partition {
         Ok(check)
     }
 
-    /// Whether a follower that delays a deletion until its new copy has to go on without that copy, because this log stays
-    /// damaged. A follower with a disputed epoch cannot go on.
+    /// Whether a follower that delays a deletion until its new copy has to go on without that copy,
+    /// because this log stays damaged. A follower with a disputed epoch cannot go on.
     fn serves_without_copy(&self, position: &ReplicaPosition) -> bool {
         position.log_start < self.reader.local_start()
             && position.last_epoch != LeaderEpoch::UNCHECKED
             && self.is_repair_late()
     }
 
-    /// Refuses a follower that is not in this leader's image yet. It sends its position again only after a refusal or when
-    /// its log has grown, so a new replica of an idle partition would never join the ISR.
+    /// Refuses a follower that is not in this leader's image yet. It sends its position again only
+    /// after a refusal or when its log has grown, so a new replica of an idle partition would never
+    /// join the ISR.
     fn check_replica(&self, broker: BrokerId) -> Result<(), PartitionError> {
         let replica = self.replica.lock().map_err(|_| self.poisoned())?;
         let is_known = |leader: &Leader| leader.follower_brokers().any(|it| it == broker);
@@ -114,10 +117,11 @@ impl Partition {
         Ok(replica.leader().is_none_or(|leader| leader.is_electable(broker)))
     }
 
-    /// Records the follower's progress. Returns true if the follower has to start over because it was offline and lacks
-    /// tombstones that have been removed since: it would keep the deleted records forever. This also applies to an empty
-    /// log that does not know up to which offset tombstones were removed, because it needs this offset when it leads. If it
-    /// knows the offset, it has copied a log that no longer contained the deleted records, and can continue.
+    /// Records the follower's progress. Returns true if the follower has to start over because it
+    /// was offline and lacks tombstones that have been removed since: it would keep the deleted
+    /// records forever. This also applies to an empty log that does not know up to which offset
+    /// tombstones were removed, because it needs this offset when it leads. If it knows the offset,
+    /// it has copied a log that no longer contained the deleted records, and can continue.
     fn count(
         &self,
         follower: Follower,
@@ -132,13 +136,15 @@ impl Partition {
             let leader = replica.leader();
             has_returned = leader.is_some_and(|leader| leader.has_returned(follower.broker));
         })?;
-        // Check this after the step, because from then on tombstones are kept for the follower. A concurrent compaction has
-        // either recorded before the step which tombstones it removes, or will see that it must keep them.
+        // Check this after the step, because from then on tombstones are kept for the follower. A
+        // concurrent compaction has either recorded before the step which tombstones it removes, or
+        // will see that it must keep them.
         Ok(has_returned && self.lacks_tombstones(position))
     }
 
-    /// Whether the follower was still copying a log from which more tombstones were removed than from this one. It knows that
-    /// log's offset of removed tombstones, so `lacks_tombstones` would not notice if it missed some of this log.
+    /// Whether the follower was still copying a log from which more tombstones were removed than
+    /// from this one. It knows that log's offset of removed tombstones, so `lacks_tombstones` would
+    /// not notice if it missed some of this log.
     fn copied_another_log(&self, position: &ReplicaPosition) -> bool {
         position.removed_tombstones_end > position.log_end.max(self.reader.removed_tombstones_end())
     }
@@ -149,8 +155,9 @@ impl Partition {
         position.log_end.max(position.removed_tombstones_end) < removed_end
     }
 
-    /// Whether the follower's last batch differs from the batch that ends at the same offset in this log. Returns false if
-    /// either log was compacted there, or this batch is damaged, because then the batches cannot be compared.
+    /// Whether the follower's last batch differs from the batch that ends at the same offset in
+    /// this log. Returns false if either log was compacted there, or this batch is damaged, because
+    /// then the batches cannot be compared.
     fn contradicts(&self, position: &ReplicaPosition) -> Result<bool, PartitionError> {
         let Some(theirs) = position.last_checksum else { return Ok(false) };
         let failed = |error| PartitionError::Read { name: self.to_string(), error };
@@ -159,7 +166,8 @@ impl Partition {
             && !self.reader.is_damaged_at(position.log_end.plus(-1)).map_err(failed)?)
     }
 
-    /// Reads records up to the log end, for a follower whose history was compared at this position. May block on the disk.
+    /// Reads records up to the log end, for a follower whose history was compared at this position.
+    /// May block on the disk.
     pub fn read_replica(
         &self,
         position: &ReplicaPosition,
@@ -196,7 +204,8 @@ impl Partition {
         let Some(read) = read else { return Ok(None) };
         // Check again: if the role has changed during the read, the log may have been truncated.
         self.check_leads_exactly(epoch)?;
-        // Check this after the read: compaction records which tombstones it removes before it removes them.
+        // Check this after the read: compaction records which tombstones it removes before it
+        // removes them.
         let mut lacks_tombstones = self.lacks_tombstones(position);
         if planted(Defect::ForgetAbsentReplicas) {
             lacks_tombstones = false;
@@ -209,13 +218,15 @@ impl Partition {
             high_watermark: self.high_watermark(),
             log_start: self.reader.local_start(),
             tombstones_kept_from: self.tombstones_kept_from(),
-            // After the read, too: state is discarded before compaction removes the batches that contain it.
+            // After the read, too: state is discarded before compaction removes the batches that
+            // contain it.
             discarded_producers_end: self.reader.discarded_producers_end(),
             records: read.into_bytes(),
         }))
     }
 
-    /// The state for a follower that starts over: its new log start, and the state of the records below.
+    /// The state for a follower that starts over: its new log start, and the state of the records
+    /// below.
     pub fn start_state(&self, epoch: LeaderEpoch) -> Result<(Offset, Bytes), PartitionError> {
         let mut guard = self.lock_log()?;
         self.check_leads_exactly(epoch)?;
@@ -234,7 +245,8 @@ impl Partition {
         self.step(&Input::FollowerWaits { follower, epoch, now }, |_| {})
     }
 
-    /// No tombstone at or above this offset may be removed, because a replica may still have to copy it.
+    /// No tombstone at or above this offset may be removed, because a replica may still have to
+    /// copy it.
     pub fn tombstones_kept_from(&self) -> Offset {
         // If a panic has poisoned the lock, keep all tombstones.
         self.replica.lock().map_or(Offset::ZERO, |replica| replica.tombstones_kept_from())

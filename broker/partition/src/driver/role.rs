@@ -1,4 +1,5 @@
-//! The replica's role: leads, follows or has none. Executes each step of the pure replica and its effects.
+//! The replica's role: leads, follows or has none. Executes each step of the pure replica and its
+//! effects.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard, PoisonError};
@@ -103,7 +104,8 @@ impl Partition {
         let aligned = if alignment == Alignment::StartOver {
             let log_end = elected.log_end;
             tracing::warn!(partition = %self, %log_end, %remote_end, "the log is shorter than the store or differs from it, and starts over at the store's end");
-            // As on a follower: after a crash, no record of the other history may count as committed.
+            // As on a follower: after a crash, no record of the other history may count as
+            // committed.
             let lowered = self.high_watermark().min(log.local_start()).min(remote_end);
             self.high_watermark.store(lowered.get(), Ordering::Release);
             self.dir().lower_high_watermarks([(self.at(), lowered)]).map_err(unwritten)?;
@@ -113,12 +115,14 @@ impl Partition {
         };
         self.high_watermark.fetch_max(log.local_start().get(), Ordering::AcqRel);
         aligned.map_err(|error| self.log_failed(error))?;
-        // With its first append the log is no longer suspect, so a restart must not bring the records back.
+        // With its first append the log is no longer suspect, so a restart must not bring the
+        // records back.
         let starts = std::iter::once(self).filter_map(Self::log_start_row);
         self.dir().write_log_starts(starts).map_err(unwritten)
     }
 
-    /// Sets whether this replica is outside the ISR. It then syncs its log as soon as it has caught up.
+    /// Sets whether this replica is outside the ISR. It then syncs its log as soon as it has caught
+    /// up.
     pub fn set_joining(&self, is_joining: bool) {
         self.is_joining.store(is_joining, Ordering::Release);
     }
@@ -165,8 +169,8 @@ impl Partition {
         self.waiters.wake_readers();
     }
 
-    /// Like [`resign`](Self::resign), but does not wait for a disk that hangs. The replica then only
-    /// refuses requests, until it is closed.
+    /// Like [`resign`](Self::resign), but does not wait for a disk that hangs. The replica then
+    /// only refuses requests, until it is closed.
     pub fn resign_unless_hanging(&self) {
         let hangs = matches!(self.lock_log_for_role(), Err(PartitionError::DiskHangs { .. }));
         if !hangs {
@@ -176,8 +180,8 @@ impl Partition {
 
     fn publish_role(&self, replica: &Replica) {
         let leader = replica.leader();
-        // If `min.insync.replicas` is above the number of replicas, nothing will ever be committed, so do not let requests
-        // wait.
+        // If `min.insync.replicas` is above the number of replicas, nothing will ever be committed,
+        // so do not let requests wait.
         let commits = |leader: &&Leader| leader.has_followers() || leader.has_enough_in_sync();
         let start = leader.filter(commits).map_or(i64::MIN, |leader| leader.epoch_start().get());
         self.epoch_start.store(start, Ordering::Release);
@@ -200,7 +204,8 @@ impl Partition {
     /// A sync has ended.
     pub(crate) fn synced(&self, ended: Offset) {
         let Ok(replica) = self.replica.lock() else { return drop(self.poisoned()) };
-        // Read the synced end under the lock: since the sync, the log may have been truncated and another leader elected.
+        // Read the synced end under the lock: since the sync, the log may have been truncated and
+        // another leader elected.
         let mut synced_end = self.reader.synced_end();
         if planted(Defect::CountOldSync) {
             synced_end = ended;
@@ -245,7 +250,8 @@ impl Partition {
         }
     }
 
-    /// Applies an input to the replica, publishes its high watermark, and calls `then` before the lock is released.
+    /// Applies an input to the replica, publishes its high watermark, and calls `then` before the
+    /// lock is released.
     pub(crate) fn step(
         &self,
         input: &Input<'_>,
@@ -292,7 +298,8 @@ impl Partition {
         }
     }
 
-    /// Executes the effects after the lock was released. Late execution does no harm, because the current state decides.
+    /// Executes the effects after the lock was released. Late execution does no harm, because the
+    /// current state decides.
     pub(crate) fn carry_out(&self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
@@ -303,7 +310,8 @@ impl Partition {
                         self.waiters.wake_readers();
                         continue;
                     }
-                    // Readers first, so that a fetch that follows the acknowledgement finds the notification.
+                    // Readers first, so that a fetch that follows the acknowledgement finds the
+                    // notification.
                     self.waiters.wake_readers();
                     let answered = self.waiters.committed(&self.high_watermark);
                     self.traffic.acknowledged_batches.increment(answered);

@@ -30,8 +30,9 @@ pub struct Search {
 }
 
 impl Partition {
-    /// Searches from the newest offset down, until a limit is reached or `goes_on` returns false. Blocks on the disk.
-    /// Ends at the local start, unless `remote` has the records below the end of the offsets.
+    /// Searches from the newest offset down, until a limit is reached or `goes_on` returns false.
+    /// Blocks on the disk. Ends at the local start, unless `remote` has the records below the end
+    /// of the offsets.
     pub fn search(
         &self,
         search: &Search,
@@ -39,7 +40,8 @@ impl Partition {
         goes_on: &dyn Fn() -> bool,
     ) -> Result<SearchResult, PartitionError> {
         let epoch = self.check_leads(search.leader_epoch)?;
-        // With the low high watermark of a new leader, a result would claim to be complete without the newest records.
+        // With the low high watermark of a new leader, a result would claim to be complete without
+        // the newest records.
         if !self.knows_high_watermark() {
             return Err(PartitionError::HighWatermarkUnknown { name: self.to_string() });
         }

@@ -20,7 +20,8 @@ use crate::placement::Placement;
 /// The state of a replica that this broker should hold.
 #[derive(Clone, Debug)]
 enum Entry {
-    /// Its log is open. It stays open if a bug takes the replica offline, so that nobody opens it a second time.
+    /// Its log is open. It stays open if a bug takes the replica offline, so that nobody opens it a
+    /// second time.
     Online(Arc<Partition>),
     /// Its disk, folder or log cannot be used, with the reason.
     Offline { name: String, reason: String },
@@ -110,7 +111,8 @@ impl Table {
         self.placement.as_deref()
     }
 
-    /// Whether the metadata has lost changes. Its settings may then be outdated, so nothing is deleted by them.
+    /// Whether the metadata has lost changes. Its settings may then be outdated, so nothing is
+    /// deleted by them.
     pub fn has_lost_metadata(&self) -> bool {
         self.directories.iter().any(|directory| directory.dir().has_lost_metadata())
     }
@@ -165,8 +167,8 @@ impl Table {
         }
     }
 
-    /// Calls `ask` with the partition. If the partition is removed meanwhile, returns the error for a missing partition
-    /// instead of an error of its files.
+    /// Calls `ask` with the partition. If the partition is removed meanwhile, returns the error for
+    /// a missing partition instead of an error of its files.
     pub fn ask<T>(
         &self,
         at: TopicPartition,
@@ -175,8 +177,8 @@ impl Table {
         question(&self.get(at)?).map_err(|error| self.get(at).err().unwrap_or(error))
     }
 
-    /// Waits until the partition can be used and this broker leads it in `epoch` or a later one. Passes the reason to
-    /// `unusable` while it is here and cannot be used.
+    /// Waits until the partition can be used and this broker leads it in `epoch` or a later one.
+    /// Passes the reason to `unusable` while it is here and cannot be used.
     pub async fn wait_until_led(
         &self,
         at: TopicPartition,
@@ -221,7 +223,8 @@ impl Table {
         }
     }
 
-    /// Whether the partition is led or followed here in this epoch or a later one, or is known to be offline.
+    /// Whether the partition is led or followed here in this epoch or a later one, or is known to
+    /// be offline.
     pub fn is_served(&self, at: TopicPartition, epoch: LeaderEpoch) -> bool {
         match self.entries.read_locked().get(at) {
             Some(Entry::Online(partition)) => {
@@ -239,7 +242,8 @@ impl Table {
         self.image_applied.send_replace(index);
     }
 
-    /// The index of the last image that was applied. Notifies after each [`Table::notify_image_applied`].
+    /// The index of the last image that was applied. Notifies after each
+    /// [`Table::notify_image_applied`].
     pub fn watch_image_applied(&self) -> watch::Receiver<u64> {
         self.image_applied.subscribe()
     }

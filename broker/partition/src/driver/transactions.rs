@@ -1,7 +1,8 @@
-//! The part of a partition in transactions: markers, orphans, and the offsets at which their readers stop.
+//! The part of a partition in transactions: markers, orphans, and the offsets at which their
+//! readers stop.
 //!
-//! The log decides which markers are new and which transactions are open. This file decides when a marker counts: once it
-//! is committed.
+//! The log decides which markers are new and which transactions are open. This file decides when a
+//! marker counts: once it is committed.
 
 use std::sync::Arc;
 
@@ -23,18 +24,20 @@ use crate::error::PartitionError;
 /// The most batches that [`Partition::records_end`] examines.
 const TRAILING_BATCHES_MAX: usize = 1_000;
 
-/// The last marker of a producer after an append. Its number and epoch are higher than those of the request if the
-/// coordinator is behind this partition.
+/// The last marker of a producer after an append. Its number and epoch are higher than those of the
+/// request if the coordinator is behind this partition.
 #[derive(Debug)]
 pub struct AcceptedMarker {
     pub number: TransactionNumber,
     pub epoch: ProducerEpoch,
-    /// Completes when the marker is committed; it must not be confirmed earlier. `None` if it is committed already.
+    /// Completes when the marker is committed; it must not be confirmed earlier. `None` if it is
+    /// committed already.
     pub commit: Option<Commit>,
 }
 
 impl Partition {
-    /// Consumers with `read_committed` read below it. It is between the log start and the high watermark.
+    /// Consumers with `read_committed` read below it. It is between the log start and the high
+    /// watermark.
     pub fn last_stable_offset(&self) -> Offset {
         self.reader.last_stable_offset(self.high_watermark())
     }
@@ -60,14 +63,16 @@ impl Partition {
         self.accept_marker(log, epoch, appended.map_err(|error| self.append_failed(error))?)
     }
 
-    /// The open transactions, oldest first. Empty unless this replica leads, and in a mirror, whose source ends them.
+    /// The open transactions, oldest first. Empty unless this replica leads, and in a mirror, whose
+    /// source ends them.
     pub fn open_transactions(&self) -> Result<Vec<OpenTransaction>, PartitionError> {
         self.check_online()?;
         let are_ours = self.leads_in(LeaderEpoch::FIRST) && !self.is_mirror();
         Ok(if are_ours { self.reader.open_transactions() } else { Vec::new() })
     }
 
-    /// Aborts a transaction that no coordinator knows. Returns `None` if that transaction has ended meanwhile.
+    /// Aborts a transaction that no coordinator knows. Returns `None` if that transaction has ended
+    /// meanwhile.
     pub fn abort_orphan(
         self: &Arc<Self>,
         orphan: OpenTransaction,
@@ -111,9 +116,9 @@ impl Partition {
         Ok(AcceptedMarker { number, epoch, commit })
     }
 
-    /// `readable_end`, which is the high watermark or the last stable offset, without the markers and aborted records just
-    /// below it. A group that has committed this offset has read all records below `readable_end`. May block on the disk,
-    /// but only in a log with transactions.
+    /// `readable_end`, which is the high watermark or the last stable offset, without the markers
+    /// and aborted records just below it. A group that has committed this offset has read all
+    /// records below `readable_end`. May block on the disk, but only in a log with transactions.
     pub fn records_end(&self, readable_end: Offset) -> Offset {
         let (local_start, high_watermark) = (self.reader.local_start(), self.high_watermark());
         if !self.reader.may_have_markers() {
@@ -135,7 +140,8 @@ impl Partition {
         end
     }
 
-    /// `known` collects aborted transactions that end behind this batch, so that each transaction costs only one read.
+    /// `known` collects aborted transactions that end behind this batch, so that each transaction
+    /// costs only one read.
     fn is_aborted(
         &self,
         batch: &BatchHeader,

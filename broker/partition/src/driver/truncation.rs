@@ -46,8 +46,9 @@ struct Step<'a> {
 
 type Answer = Result<ReplicaPosition, PartitionError>;
 
-/// Truncates each log to the end of the last shared epoch, here or at the leader, whichever is lower. The next fetch compares
-/// again, until the histories match. The results have the order of `diverged`, which contains each partition at most once.
+/// Truncates each log to the end of the last shared epoch, here or at the leader, whichever is
+/// lower. The next fetch compares again, until the histories match. The results have the order of
+/// `diverged`, which contains each partition at most once.
 pub fn truncate_diverged(diverged: &[Divergence], now: TimestampMs) -> Vec<Answer> {
     diverged.chunks(GROUP_MAX).flat_map(|group| truncate_group(group, now)).collect()
 }
@@ -93,8 +94,8 @@ impl<'a> Step<'a> {
         Some((log, self.to))
     }
 
-    /// Tells the replica where its log ends. Call it even after an error, because the high watermark may be below the log
-    /// start now.
+    /// Tells the replica where its log ends. Call it even after an error, because the high
+    /// watermark may be below the log start now.
     fn end(self, truncated: Result<(), PartitionError>) -> Answer {
         let Self { partition, mut log, .. } = self;
         log.check()?;
@@ -102,7 +103,8 @@ impl<'a> Step<'a> {
         partition.step(&Input::Truncated { log: state }, |_| {})?;
         drop(log);
         truncated?;
-        // The truncation has ended a sync that was under way, and this replica joins the ISR only with a synced log.
+        // The truncation has ended a sync that was under way, and this replica joins the ISR only
+        // with a synced log.
         if state.ends.synced_end < state.ends.log_end {
             partition.directory.flusher().dirty(partition);
         }
@@ -110,7 +112,8 @@ impl<'a> Step<'a> {
     }
 }
 
-/// Lowers the checkpoints of the high watermarks, with one write for each directory. If that fails, its logs are not truncated.
+/// Lowers the checkpoints of the high watermarks, with one write for each directory. If that fails,
+/// its logs are not truncated.
 fn lower_high_watermarks(
     steps: &mut Vec<(usize, Step<'_>)>,
     answers: &mut BTreeMap<usize, Answer>,

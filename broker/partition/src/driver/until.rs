@@ -11,8 +11,8 @@ use crate::error::PartitionError;
 use crate::state::leader::Leader;
 
 impl Partition {
-    /// Whether the high watermark is known. At first, that of a new leader may be lower than that of its predecessor; it is
-    /// known once it has passed the start of the epoch.
+    /// Whether the high watermark is known. At first, that of a new leader may be lower than that
+    /// of its predecessor; it is known once it has passed the start of the epoch.
     pub fn knows_high_watermark(&self) -> bool {
         // A failed directory commits nothing more, but its synced records can still be read.
         self.high_watermark().get() >= self.epoch_start.load(Ordering::Acquire)
@@ -24,8 +24,9 @@ impl Partition {
         self.until(|| self.knows_high_watermark()).await;
     }
 
-    /// Waits until every in-sync replica has deleted the records below `log_start`, or until this one no longer leads. A mirror
-    /// also needs `min.insync.replicas`. The caller has to set a deadline.
+    /// Waits until every in-sync replica has deleted the records below `log_start`, or until this
+    /// one no longer leads. A mirror also needs `min.insync.replicas`. The caller has to set a
+    /// deadline.
     pub async fn deleted_in_sync(
         self: &Arc<Self>,
         log_start: Offset,
@@ -37,8 +38,8 @@ impl Partition {
         };
         self.until(is_over).await;
         self.check_leads(LeaderEpoch::UNCHECKED)?;
-        // With too few replicas in sync, a replica outside the ISR may be elected. It would still have the records of a mirror,
-        // and would append the copier's next gap without a seal.
+        // With too few replicas in sync, a replica outside the ISR may be elected. It would still
+        // have the records of a mirror, and would append the copier's next gap without a seal.
         if self.is_mirror() { self.check_can_commit() } else { Ok(()) }
     }
 

@@ -1,7 +1,8 @@
-//! Requests that wait for a partition: producers for the commit of their records, consumers for new records.
+//! Requests that wait for a partition: producers for the commit of their records, consumers for new
+//! records.
 //!
-//! Bounded by the connections' limit of requests in flight. Each waiter has its own deadline, and is removed when it is
-//! dropped.
+//! Bounded by the connections' limit of requests in flight. Each waiter has its own deadline, and
+//! is removed when it is dropped.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -18,7 +19,8 @@ use super::changes::Listeners;
 pub enum Outcome {
     /// They are committed.
     Committed,
-    /// The ISR fell below `min.insync.replicas` before they were committed: they may or may not survive.
+    /// The ISR fell below `min.insync.replicas` before they were committed: they may or may not
+    /// survive.
     NotEnoughReplicas,
     /// This replica no longer leads, or its disk failed: they may or may not survive.
     Unknown,
@@ -53,8 +55,8 @@ pub struct Waiters {
 }
 
 impl Waiters {
-    /// Waits until the high watermark reaches `end`. The caller has checked that it is still below, under the same
-    /// lock under which it advances.
+    /// Waits until the high watermark reaches `end`. The caller has checked that it is still below,
+    /// under the same lock under which it advances.
     pub fn wait_for_commit(&self, end: Offset) -> Commit {
         let (sender, receiver) = oneshot::channel();
         let mut commits = self.commits.locked();
@@ -69,7 +71,8 @@ impl Waiters {
     pub fn committed(&self, published: &AtomicI64) -> u64 {
         let mut answered = 0;
         let mut commits = self.commits.locked();
-        // Read it under the lock: a late call may come after the log was truncated, when other producers wait in a new epoch.
+        // Read it under the lock: a late call may come after the log was truncated, when other
+        // producers wait in a new epoch.
         let high_watermark = Offset::new(published.load(Ordering::Acquire));
         while commits.front().is_some_and(|(end, _)| *end <= high_watermark) {
             if let Some((_, sender)) = commits.pop_front() {
@@ -81,8 +84,8 @@ impl Waiters {
         answered
     }
 
-    /// Fails all waiting producers, because this replica can no longer commit their records, and wakes the readers, so
-    /// that they get the error.
+    /// Fails all waiting producers, because this replica can no longer commit their records, and
+    /// wakes the readers, so that they get the error.
     pub fn fail(&self) {
         self.answer_all(Outcome::Unknown);
         self.wake_readers();

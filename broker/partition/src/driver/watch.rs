@@ -15,7 +15,8 @@ pub enum Watched {
     Appends,
 }
 
-/// Reports the changes of one partition until it is dropped. It does not keep the partition's log open.
+/// Reports the changes of one partition until it is dropped. It does not keep the partition's log
+/// open.
 #[derive(Debug)]
 pub struct Watch {
     partition: Weak<Partition>,
@@ -81,8 +82,8 @@ impl Reader {
         Self { changes, watches }
     }
 
-    /// Waits for the next change of a high watermark or of this broker's role. If there was a change since the last call,
-    /// returns at once.
+    /// Waits for the next change of a high watermark or of this broker's role. If there was a
+    /// change since the last call, returns at once.
     pub async fn changed(&self) {
         self.changes.woken().await;
         self.changes.take();

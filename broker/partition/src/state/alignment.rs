@@ -1,4 +1,5 @@
-//! Decides how a new leader makes its log agree with the store, which wins over an unclean election.
+//! Decides how a new leader makes its log agree with the store, which wins over an unclean
+//! election.
 //!
 //! A log is *suspect* if its last epoch is below the partition's unclean epoch.
 //!

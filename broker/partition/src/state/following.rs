@@ -1,4 +1,5 @@
-//! The state machine of a follower: the progress of its log, its high watermark, and the rules for truncation.
+//! The state machine of a follower: the progress of its log, its high watermark, and the rules for
+//! truncation.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariant;
@@ -14,8 +15,8 @@ pub struct Following {
     /// The leader, or [`BrokerId::NONE`] while there is none.
     pub leader: BrokerId,
     pub epoch: LeaderEpoch,
-    /// The last epoch that started with an unclean election, so that its leader may lack committed records;
-    /// [`LeaderEpoch::UNCHECKED`] if there is none.
+    /// The last epoch that started with an unclean election, so that its leader may lack committed
+    /// records; [`LeaderEpoch::UNCHECKED`] if there is none.
     pub unclean_epoch: LeaderEpoch,
 }
 
@@ -38,13 +39,14 @@ pub struct LogState {
 
 /// One follower. Reads no clock, opens no file, sends nothing.
 ///
-/// Invariant: log start <= high watermark <= log end; the high watermark falls only when the log is truncated.
+/// Invariant: log start <= high watermark <= log end; the high watermark falls only when the log is
+/// truncated.
 #[derive(Clone, Debug)]
 pub struct FollowerState {
     following: Following,
     log: LogState,
-    /// Whether the histories were compared in this epoch and match. Until then, the leader ignores the offsets that this
-    /// replica reports.
+    /// Whether the histories were compared in this epoch and match. Until then, the leader ignores
+    /// the offsets that this replica reports.
     is_compared: bool,
     leader_high_watermark: Offset,
     tombstones_kept_from: Offset,
@@ -130,8 +132,8 @@ impl FollowerState {
         self.log.log_start = self.log.log_start.max(log_start);
     }
 
-    /// Raises the high watermark to the leader's, but not above the own counted end: this replica could still lose records
-    /// above.
+    /// Raises the high watermark to the leader's, but not above the own counted end: this replica
+    /// could still lose records above.
     fn advance(&mut self, durability: Durability) {
         if !self.is_compared {
             return;
@@ -141,8 +143,8 @@ impl FollowerState {
         self.high_watermark = self.high_watermark.max(committed).max(self.log.log_start);
     }
 
-    /// The new log end if the epoch ends at `leaders` in the leader's log: this end, or the end of the same epoch in this log
-    /// if that is lower.
+    /// The new log end if the epoch ends at `leaders` in the leader's log: this end, or the end of
+    /// the same epoch in this log if that is lower.
     pub fn truncation(&self, leaders: EpochEnd, own: Option<EpochEnd>) -> Offset {
         if planted(Defect::TruncateToHighWatermark) {
             return self.high_watermark;
@@ -150,8 +152,9 @@ impl FollowerState {
         own.map_or(leaders.end, |own| own.end.min(leaders.end))
     }
 
-    /// Prepares a truncation to `to`. Records below the high watermark are committed. In a `synced` topic only an epoch that
-    /// started uncleanly after this log's last batch can have lost them; otherwise the replica halts.
+    /// Prepares a truncation to `to`. Records below the high watermark are committed. In a `synced`
+    /// topic only an epoch that started uncleanly after this log's last batch can have lost them;
+    /// otherwise the replica halts.
     pub(crate) fn truncating(&mut self, to: Offset, durability: Durability) {
         let may_truncate = to >= self.high_watermark
             || durability == Durability::Replicated
@@ -163,7 +166,8 @@ impl FollowerState {
         }
     }
 
-    /// Whether an epoch after this log's last batch started uncleanly, so that committed records may have been lost.
+    /// Whether an epoch after this log's last batch started uncleanly, so that committed records
+    /// may have been lost.
     pub(crate) fn may_follow_loss(&self) -> bool {
         self.following.unclean_epoch > self.log.last_epoch
     }

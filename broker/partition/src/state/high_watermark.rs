@@ -21,7 +21,8 @@ pub struct Ends {
 }
 
 impl Ends {
-    /// The end that counts in a topic of this durability, for joining the ISR, staying in it, and commits.
+    /// The end that counts in a topic of this durability, for joining the ISR, staying in it, and
+    /// commits.
     pub const fn counted(self, durability: Durability) -> Offset {
         match durability {
             Durability::Synced => self.synced_end,

@@ -1,4 +1,5 @@
-//! Finds where a follower's log diverges from its leader's: by leader epochs, never by high watermarks.
+//! Finds where a follower's log diverges from its leader's: by leader epochs, never by high
+//! watermarks.
 //!
 //! ```text
 //!     leader:    epoch 3      | epoch 5          |
@@ -64,15 +65,17 @@ impl ReplicaPosition {
 pub enum HistoryCheck {
     /// The follower's log is a prefix of the leader's.
     Matches,
-    /// The follower has to truncate its log to this end, or to its own end of the same epoch if that is lower.
+    /// The follower has to truncate its log to this end, or to its own end of the same epoch if
+    /// that is lower.
     Diverges(EpochEnd),
-    /// The follower's log ends below the leader's log start, or at it and cannot be compared: it drops its records and
-    /// continues at this offset.
+    /// The follower's log ends below the leader's log start, or at it and cannot be compared: it
+    /// drops its records and continues at this offset.
     StartOver {
         /// The leader's log start.
         at: Offset,
     },
-    /// The epochs agree, but the checksums differ. Truncating could destroy the good copy: the follower stops and reports.
+    /// The epochs agree, but the checksums differ. Truncating could destroy the good copy: the
+    /// follower stops and reports.
     Contradicts,
 }
 
@@ -87,11 +90,13 @@ pub struct ReplicaRecords {
     pub log_start: Offset,
     /// No replica may remove tombstones at or above this offset: a follower still has to copy them.
     pub tombstones_kept_from: Offset,
-    /// Producers below this id may continue at any sequence, because the leader may have discarded their state.
+    /// Producers below this id may continue at any sequence, because the leader may have discarded
+    /// their state.
     pub discarded_producers_end: ProducerId,
 }
 
-/// Committed records that are damaged on the leader's disk. A follower copies them from another one.
+/// Committed records that are damaged on the leader's disk. A follower copies them from another
+/// one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DamagedRange {
     /// The leader epoch of the records.
@@ -129,11 +134,13 @@ impl LeaderLog<'_> {
         }
     }
 
-    /// Whether the epochs also compare what a matching follower has below this log start. They do if its last epoch is in the
-    /// table: up to there both logs are the same. Older epochs are gone with their records.
+    /// Whether the epochs also compare what a matching follower has below this log start. They do
+    /// if its last epoch is in the table: up to there both logs are the same. Older epochs are gone
+    /// with their records.
     ///
-    /// Otherwise the follower may have been a leader, with records there that were never committed. They are about to be
-    /// deleted, but their producers would stay known, and the retry of a lost record would pass for a duplicate.
+    /// Otherwise the follower may have been a leader, with records there that were never committed.
+    /// They are about to be deleted, but their producers would stay known, and the retry of a lost
+    /// record would pass for a duplicate.
     pub(crate) fn compares_deleted(&self, follower: &ReplicaPosition) -> bool {
         let oldest = self.epochs.entries().first();
         self.log_start == Offset::ZERO

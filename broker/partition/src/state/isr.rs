@@ -1,7 +1,8 @@
 //! The in-sync replicas (ISR) as the leader knows them: the committed set, and a proposed one.
 //!
-//! A proposal ends only with an image that has a higher partition epoch. Until then the controller may have accepted it, and
-//! may elect a leader from either set. So a record counts as committed only when all members of both sets have it.
+//! A proposal ends only with an image that has a higher partition epoch. Until then the controller
+//! may have accepted it, and may elect a leader from either set. So a record counts as committed
+//! only when all members of both sets have it.
 
 use thalweg_base::Monotonic;
 use thalweg_foundation::defects::{Defect, planted};
@@ -14,14 +15,16 @@ use super::leadership::Leadership;
 pub struct Member {
     /// The broker.
     pub broker: BrokerId,
-    /// Its broker epoch at its last fetch. The controller rejects an addition if the broker has restarted since.
+    /// Its broker epoch at its last fetch. The controller rejects an addition if the broker has
+    /// restarted since.
     pub broker_epoch: BrokerEpoch,
 }
 
 /// The reason why a replica leaves the ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalReason {
-    /// It has been behind for too long. It lacks no record that was committed while it was a member.
+    /// It has been behind for too long. It lacks no record that was committed while it was a
+    /// member.
     Lag,
     /// It may lack committed records, so it must not become an eligible replica either.
     MayLackRecords,
@@ -50,7 +53,8 @@ pub(crate) struct Isr {
     unfit: Vec<BrokerId>,
     partition_epoch: i32,
     members_min: usize,
-    /// Whether the controller waits for the report that all electable replicas have synced their logs.
+    /// Whether the controller waits for the report that all electable replicas have synced their
+    /// logs.
     awaits_sync: bool,
     proposed: Option<Proposed>,
 }
@@ -66,7 +70,8 @@ pub(crate) struct Proposed {
 /// The effect of an image on the proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Ended {
-    /// None: there was no proposal, or the image still has its partition epoch, so that it may yet be accepted.
+    /// None: there was no proposal, or the image still has its partition epoch, so that it may yet
+    /// be accepted.
     Not,
     /// The ISR has changed, as proposed or in another way.
     Changed,
@@ -90,8 +95,8 @@ impl Isr {
     /// Applies a newer image, and returns its effect on the proposal.
     pub(crate) fn image_changed(&mut self, leadership: &Leadership) -> Ended {
         if leadership.partition_epoch == self.partition_epoch {
-            // Another field of the entry or a setting of the topic has changed: the controller may not have received the
-            // proposal yet.
+            // Another field of the entry or a setting of the topic has changed: the controller may
+            // not have received the proposal yet.
             self.members_min = leadership.insync_replicas_min;
             self.unfit.clone_from(&leadership.unfit);
             if planted(Defect::ForgetProposalOnImage) {
@@ -112,8 +117,8 @@ impl Isr {
         !self.committed.contains(&broker) && !self.unfit.contains(&broker)
     }
 
-    /// Whether the controller waits for the report that the members have synced their logs. Eligible replicas outside the
-    /// ISR may be away, so there is no report while there are any.
+    /// Whether the controller waits for the report that the members have synced their logs.
+    /// Eligible replicas outside the ISR may be away, so there is no report while there are any.
     pub(crate) const fn awaits_sync(&self) -> bool {
         self.awaits_sync && self.eligible.is_empty()
     }
@@ -164,7 +169,8 @@ impl Isr {
         self.maximal().any(|member| member == broker)
     }
 
-    /// The size that is compared with `min.insync.replicas`: the smaller of both sets, since either may be in force.
+    /// The size that is compared with `min.insync.replicas`: the smaller of both sets, since either
+    /// may be in force.
     pub(crate) fn size_min(&self) -> usize {
         let proposed = self.proposed.as_ref().map_or(usize::MAX, |it| it.proposal.members.len());
         self.committed.len().min(proposed)

@@ -1,4 +1,5 @@
-//! The leader's state machine for its partition: the progress of each replica, the ISR, and the high watermark.
+//! The leader's state machine for its partition: the progress of each replica, the ISR, and the
+//! high watermark.
 
 mod isr_changes;
 mod progress;
@@ -35,8 +36,8 @@ pub struct Leader {
     watermark_hold: Option<WatermarkHold>,
     high_watermark: Offset,
     tombstones_kept_from: Offset,
-    /// Records below this offset were deleted on request, or before this epoch. A replica that still has them may not join
-    /// the ISR.
+    /// Records below this offset were deleted on request, or before this epoch. A replica that
+    /// still has them may not join the ISR.
     deleted_to: Offset,
     durability: Durability,
     /// A follower that has not caught up for this time leaves the ISR.
@@ -92,8 +93,8 @@ impl Leader {
         self.high_watermark
     }
 
-    /// The log end when the epoch began. While the high watermark is below it, it may be lower than that of the previous
-    /// leader.
+    /// The log end when the epoch began. While the high watermark is below it, it may be lower than
+    /// that of the previous leader.
     pub const fn epoch_start(&self) -> Offset {
         self.epoch_start
     }
@@ -101,7 +102,8 @@ impl Leader {
     /// The progress of the other replicas.
     pub fn followers(&self, now: Monotonic) -> Vec<FollowerStatus> {
         let status = |follower: &FollowerProgress| {
-            // An up-to-date follower sends no new positions, so its lag is older than the last tick.
+            // An up-to-date follower sends no new positions, so its lag is older than the last
+            // tick.
             let mut follower = follower.clone();
             follower.measure(self.ends.log_end, self.durability, now);
             follower.status(self.lag_max, now)
@@ -129,7 +131,8 @@ impl Leader {
         (self.isr.size_min(), self.isr.members_min())
     }
 
-    /// Whether `broker` may be elected, as far as this leader knows. Then it must not drop committed records.
+    /// Whether `broker` may be elected, as far as this leader knows. Then it must not drop
+    /// committed records.
     pub fn is_electable(&self, broker: BrokerId) -> bool {
         self.isr.is_electable(broker)
     }
@@ -207,8 +210,8 @@ impl Leader {
         self.advance(effects);
     }
 
-    /// A follower has to start over, or has other bytes than this leader. Its records no longer count, and it must not be
-    /// elected.
+    /// A follower has to start over, or has other bytes than this leader. Its records no longer
+    /// count, and it must not be elected.
     pub(crate) fn follower_unusable(
         &mut self,
         follower: Follower,
@@ -260,7 +263,8 @@ impl Leader {
     pub(crate) fn set_durability(&mut self, durability: Durability, effects: &mut Vec<Effect>) {
         self.durability = durability;
         for follower in &mut self.followers {
-            // A new member needs all records on its disk that were committed while the topic was `synced`.
+            // A new member needs all records on its disk that were committed while the topic was
+            // `synced`.
             follower.to_sync = None;
         }
         self.advance(effects);
@@ -273,8 +277,8 @@ impl Leader {
         }
     }
 
-    /// Whether `broker` did not fetch for a long time before its last fetch, so that tombstones that it lacks may have been
-    /// removed.
+    /// Whether `broker` did not fetch for a long time before its last fetch, so that tombstones
+    /// that it lacks may have been removed.
     pub fn has_returned(&self, broker: BrokerId) -> bool {
         if planted(Defect::ForgetAbsentReplicas) {
             return false;
@@ -283,8 +287,8 @@ impl Leader {
         self.followers.iter().any(is_it)
     }
 
-    /// Keeps tombstones until all followers have copied them. A follower that missed a tombstone would keep the deleted
-    /// record forever.
+    /// Keeps tombstones until all followers have copied them. A follower that missed a tombstone
+    /// would keep the deleted record forever.
     fn keep_tombstones(&mut self, now: Monotonic) {
         let (log_end, silence_max) = (self.ends.log_end, self.lag_max);
         let copying =

@@ -3,8 +3,8 @@
 use thalweg_base::config::MirrorState;
 use thalweg_protocol::{BrokerId, LeaderEpoch};
 
-/// The metadata entry of a partition that this broker leads, from one image. It is applied in one step, so that the ISR of
-/// one image is never used with the `min.insync.replicas` of another.
+/// The metadata entry of a partition that this broker leads, from one image. It is applied in one
+/// step, so that the ISR of one image is never used with the `min.insync.replicas` of another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leadership {
     pub epoch: LeaderEpoch,
@@ -16,13 +16,15 @@ pub struct Leadership {
     pub isr: Vec<BrokerId>,
     /// Replicas that may be elected when no in-sync replica is alive.
     pub eligible: Vec<BrokerId>,
-    /// Replicas that the controller would currently reject as new members of the ISR, because their broker is fenced or
-    /// stopping or their disk has a problem. Proposing one would hold up the high watermark until the controller responds.
+    /// Replicas that the controller would currently reject as new members of the ISR, because their
+    /// broker is fenced or stopping or their disk has a problem. Proposing one would hold up the
+    /// high watermark until the controller responds.
     pub unfit: Vec<BrokerId>,
     /// Nothing is committed while fewer replicas are in sync.
     pub insync_replicas_min: usize,
-    /// Whether the controller waits for the report that all electable replicas have synced the records that were committed
-    /// before the topic became `synced`, or before the cluster was recovered.
+    /// Whether the controller waits for the report that all electable replicas have synced the
+    /// records that were committed before the topic became `synced`, or before the cluster was
+    /// recovered.
     pub awaits_sync: bool,
     /// The last epoch whose leader may have lacked committed records.
     pub unclean_epoch: LeaderEpoch,

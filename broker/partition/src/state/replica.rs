@@ -85,7 +85,8 @@ pub enum Input<'a> {
         /// The new log end.
         to: Offset,
     },
-    /// This follower is about to drop records, even committed ones, and to copy from this offset on.
+    /// This follower is about to drop records, even committed ones, and to copy from this offset
+    /// on.
     StartingOver {
         /// The new log end.
         at: Offset,
@@ -198,8 +199,8 @@ impl Replica {
         self.violation.get_or_insert(violation);
     }
 
-    /// Applies an input, and adds its effects to `effects`. A step that violates an invariant has no effects, and stops the
-    /// replica: see [`violation`](Self::violation).
+    /// Applies an input, and adds its effects to `effects`. A step that violates an invariant has
+    /// no effects, and stops the replica: see [`violation`](Self::violation).
     pub fn step(&mut self, input: &Input<'_>, effects: &mut Vec<Effect>) {
         if self.violation.is_some() {
             return;
@@ -214,7 +215,8 @@ impl Replica {
         }
     }
 
-    /// Checks the state after `input`. `before` has the epoch and the high watermark that the step began with.
+    /// Checks the state after `input`. `before` has the epoch and the high watermark that the step
+    /// began with.
     fn check_invariants(
         &self,
         input: &Input<'_>,
@@ -357,7 +359,8 @@ impl Replica {
             Input::Fetched { log, leaders } => follower.fetched(*log, leaders, durability),
             Input::Synced { synced_end } => {
                 follower.synced(*synced_end, durability);
-                // Before the histories were compared, the report could include records that are about to be truncated.
+                // Before the histories were compared, the report could include records that are
+                // about to be truncated.
                 let mut reports = follower.is_compared();
                 if planted(Defect::CountBeforeComparison) {
                     reports = true;

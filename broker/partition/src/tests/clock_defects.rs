@@ -73,7 +73,8 @@ impl Broker {
         (partition.reader().local_start().get(), producers)
     }
 
-    /// Makes a run due, and compacts. Returns the ends of the compacted records and of the removed tombstones.
+    /// Makes a run due, and compacts. Returns the ends of the compacted records and of the removed
+    /// tombstones.
     fn compact(&mut self) -> (i64, i64) {
         self.append(NOW, b"other", Some(b"value"));
         let options = CompactorOptions {

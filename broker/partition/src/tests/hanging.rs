@@ -17,7 +17,8 @@ use crate::{
 /// The end of the block if the test does not end it, because it waits for the disk itself.
 const BLOCKED_MAX: Duration = Duration::from_secs(5);
 
-/// Blocks an append in its write until another broker leads, and returns its result. `waits`: with `acks=all`.
+/// Blocks an append in its write until another broker leads, and returns its result. `waits`: with
+/// `acks=all`.
 fn append_while_another_leads(
     leader: &Node,
     other: &Node,

@@ -1,4 +1,5 @@
-//! A mirror on two replicas: the appends of copiers, the refusal of other writers, and the promotion.
+//! A mirror on two replicas: the appends of copiers, the refusal of other writers, and the
+//! promotion.
 
 use std::collections::BTreeMap;
 

@@ -104,7 +104,8 @@ fn sole_replica_takes_its_first_file_only_without_a_mark() {
     }
 }
 
-/// The older copy may have a record that was never committed, and the leader may have deleted the first records.
+/// The older copy may have a record that was never committed, and the leader may have deleted the
+/// first records.
 #[test]
 fn older_folder_is_replaced_by_the_leaders_records() {
     for (has_uncommitted, log_start) in [(false, 0), (true, 0), (false, 3), (true, 3)] {

@@ -1,4 +1,5 @@
-//! Transactions in one partition: permits, markers, the last stable offset and aborted records, on two replicas.
+//! Transactions in one partition: permits, markers, the last stable offset and aborted records, on
+//! two replicas.
 
 use futures_util::FutureExt;
 use thalweg_foundation::defects::Defect;
@@ -81,7 +82,8 @@ fn fetch(node: &Node, isolation: Isolation, offset: i64) -> Fetched {
     fetched
 }
 
-/// The number of batches that a `read_committed` fetch returns, and the producer and first offset of its aborted transactions.
+/// The number of batches that a `read_committed` fetch returns, and the producer and first offset
+/// of its aborted transactions.
 fn read(node: &Node, offset: i64) -> (usize, Vec<(i64, i64)>) {
     let fetched = fetch(node, Isolation::ReadCommitted, offset);
     let aborted = fetched.aborted.iter().map(|it| (it.producer.get(), it.first_offset.get()));

@@ -1,4 +1,5 @@
-//! Opens and saves the share partitions of a queue. One call to the shard is in flight, with the steps of all share partitions.
+//! Opens and saves the share partitions of a queue. One call to the shard is in flight, with the
+//! steps of all share partitions.
 
 use std::time::Duration;
 
@@ -190,7 +191,8 @@ impl Queue {
         self.tracked.clear();
     }
 
-    /// Opens a share partition whose stored state has arrived, once its settings and its first offset are known.
+    /// Opens a share partition whose stored state has arrived, once its settings and its first
+    /// offset are known.
     pub(super) fn locate(&mut self, at: TopicPartition, log: LogFacts, context: &QueueContext<'_>) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
         let Stage::Locating(opened, arrived, location) = &mut tracked.stage else { return };
@@ -204,8 +206,9 @@ impl Queue {
             let unscanned = if is_new { 0 } else { log.readable_end.since(start).max(0) };
             return self.leave_unbegun(at, unscanned.unsigned_abs(), context);
         }
-        // A queue gets its settings before it is created, but they may reach this broker later. A later leader has them too,
-        // because its epoch follows them in the metadata. So only the open before the first save waits for the controller.
+        // A queue gets its settings before it is created, but they may reach this broker later. A
+        // later leader has them too, because its epoch follows them in the metadata. So only the
+        // open before the first save waits for the controller.
         if is_first && context.settings_confirmed < Some(*arrived) {
             return;
         }
@@ -268,8 +271,9 @@ impl Queue {
 }
 
 impl Location {
-    /// Takes the batch that was read for a comparison. The step doubles after a replaced batch, and halves after any other
-    /// batch, so the number of reads grows with the logarithm of the replaced records.
+    /// Takes the batch that was read for a comparison. The step doubles after a replaced batch, and
+    /// halves after any other batch, so the number of reads grows with the logarithm of the
+    /// replaced records.
     ///
     /// Damage just below the replaced records, and a store that keeps failing, end the open.
     pub(super) fn compare(

@@ -47,7 +47,8 @@ impl Queue {
         });
     }
 
-    /// Forgets a partition in which the queue has not begun. Its lists are empty, and its changes fail.
+    /// Forgets a partition in which the queue has not begun. Its lists are empty, and its changes
+    /// fail.
     pub(super) fn leave_unbegun(
         &mut self,
         at: TopicPartition,

@@ -14,10 +14,12 @@ use crate::request::{QueueError, RequestId};
 use crate::requests::Pending;
 use crate::share_partition::Demand;
 
-/// Kafka's clients acknowledge only between fetches. So their fetch waits no longer while records wait for their locks.
+/// Kafka's clients acknowledge only between fetches. So their fetch waits no longer while records
+/// wait for their locks.
 const WAIT_WITH_LOCKS: Duration = Duration::from_millis(50);
 
-/// The wait of a member while another leader has a backlog, and the time for which the shard's word about that counts.
+/// The wait of a member while another leader has a backlog, and the time for which the shard's word
+/// about that counts.
 const HURRIED_WAIT: Duration = Duration::from_millis(2);
 const HURRY: Duration = Duration::from_millis(1_500);
 
@@ -177,7 +179,8 @@ impl Queue {
         }
     }
 
-    /// Begins the reads and sends the letters of all share partitions. One rescan is in flight, and they take turns.
+    /// Begins the reads and sends the letters of all share partitions. One rescan is in flight, and
+    /// they take turns.
     pub(super) fn begin_work(&mut self, context: &QueueContext<'_>) {
         let mut may_rescan = !self.open_shares().any(|share| share.is_rescanning());
         let mut partitions: Vec<_> = self.partitions().collect();
@@ -224,7 +227,8 @@ impl Queue {
         })
     }
 
-    /// The end of a member's fetch, if records wait for its locks, or if another leader has records for it.
+    /// The end of a member's fetch, if records wait for its locks, or if another leader has records
+    /// for it.
     fn impatience(&self, pending: &Pending, context: &QueueContext<'_>) -> Option<Monotonic> {
         let member = pending.member.as_ref()?;
         if context.now < self.hurries_until && !self.is_busy(pending, context.now) {

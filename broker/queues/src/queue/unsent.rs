@@ -1,5 +1,5 @@
-//! Returns the records that were acquired for a response and will never be sent. No worker has seen them, so their attempts
-//! do not count.
+//! Returns the records that were acquired for a response and will never be sent. No worker has seen
+//! them, so their attempts do not count.
 //!
 //! A worker may have left while the shard was down, or the response may not fit into memory. A
 //! response that is lost later, with its connection or its leader, costs an attempt.
@@ -19,7 +19,8 @@ impl Queue {
         }
     }
 
-    /// Takes back the deliveries whose response has waited for other parts during half of the time of their locks.
+    /// Takes back the deliveries whose response has waited for other parts during half of the time
+    /// of their locks.
     pub(super) fn take_back_stale_deliveries(&mut self, context: &QueueContext<'_>) {
         let end = context.now.plus(context.settings.lock_duration / 2);
         for id in self.requests.holding.clone() {
@@ -29,7 +30,8 @@ impl Queue {
         }
     }
 
-    /// Removes the parts of requests that have ended, so that they do not pile up while the shard is down.
+    /// Removes the parts of requests that have ended, so that they do not pile up while the shard
+    /// is down.
     pub(super) fn remove_orphans(&mut self) {
         if !std::mem::take(&mut self.requests.has_orphans) {
             return;

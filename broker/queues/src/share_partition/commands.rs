@@ -1,6 +1,7 @@
 //! Lists, retries, skips and redrives jobs for an operator.
 //!
-//! A command that needs a read first is pending. It notes its need, and is tried again in each step.
+//! A command that needs a read first is pending. It notes its need, and is tried again in each
+//! step.
 //!
 //! A retry keeps the attempts. Of the records that a key has never delivered, only the first can be
 //! skipped. The letter of a damaged record has no copy.
@@ -54,7 +55,8 @@ impl Needs {
 }
 
 impl SharePartition {
-    /// Applies the change with this index in its request. After a success, a ticket waits for the next save.
+    /// Applies the change with this index in its request. After a success, a ticket waits for the
+    /// next save.
     pub(crate) fn change(
         &mut self,
         (request, index): (RequestId, usize),
@@ -158,7 +160,8 @@ impl SharePartition {
         if self.log.knows_high_watermark { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    /// The record at an offset, which is then in the cache; `None` if the log has no record for workers there.
+    /// The record at an offset, which is then in the cache; `None` if the log has no record for
+    /// workers there.
     fn probe(&mut self, offset: Offset) -> Poll<Result<Option<RecordFacts>, ApiError>> {
         if let Some((batch, index)) = self.cache.find(offset) {
             return Poll::Ready(Ok(Some(batch.records[index])));
@@ -283,7 +286,8 @@ impl SharePartition {
         self.touch(record.offset);
     }
 
-    /// Lists jobs, once the records that no worker has seen are scanned and the blocked jobs are counted.
+    /// Lists jobs, once the records that no worker has seen are scanned and the blocked jobs are
+    /// counted.
     pub(crate) fn list(
         &mut self,
         filter: &JobFilter,

@@ -1,4 +1,5 @@
-//! The facts from which the coordinator makes a queue's figures, and the scan without a worker that keeps them true.
+//! The facts from which the coordinator makes a queue's figures, and the scan without a worker that
+//! keeps them true.
 //!
 //! Locks expire and letters are written without a worker, also after a restart: the coordinator
 //! wakes the leader within `groups.lag_interval_ms`. While retention has passed only a part of a
@@ -29,7 +30,8 @@ const LOOK_AHEAD: Duration = Duration::from_secs(1);
 /// The time from which a slow store counts as a limit.
 const STORE_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// A save searches more available records than these for the oldest only once in [`SEARCH_INTERVAL`].
+/// A save searches more available records than these for the oldest only once in
+/// [`SEARCH_INTERVAL`].
 const SEARCHED_MAX: usize = 32;
 const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 

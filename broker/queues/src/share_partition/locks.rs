@@ -30,7 +30,8 @@ use crate::request::{
     Acknowledgement, Decision, Delivery, Fetch, Member, OffsetRange, QueueError, Receipt, RequestId,
 };
 
-/// The remaining time of a lock from a former leader once its member fetches here. Some clients fetch while a job runs.
+/// The remaining time of a lock from a former leader once its member fetches here. Some clients
+/// fetch while a job runs.
 const HANDOVER_GRACE: Duration = Duration::from_secs(5);
 
 /// The time for which a record counts for the worker that was woken for it.
@@ -39,7 +40,8 @@ const PROMISE: Duration = Duration::from_millis(20);
 /// The bytes of a worker's reason that a dead letter keeps.
 const REASON_BYTES_MAX: usize = 1_024;
 
-/// The calls for an idle worker. A called worker takes no jobs until it has finished its own, so each further call waits longer.
+/// The calls for an idle worker. A called worker takes no jobs until it has finished its own, so
+/// each further call waits longer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct IdleCall {
     pub(super) next: Monotonic,
@@ -68,8 +70,8 @@ impl SharePartition {
         usize::from(locks_max).saturating_sub(self.backlog.entries.index().locked)
     }
 
-    /// The lowest available record that does not wait for the store, unless it must wait for the high watermark or for a
-    /// transaction.
+    /// The lowest available record that does not wait for the store, unless it must wait for the
+    /// high watermark or for a transaction.
     pub(super) fn first_available(&self) -> Option<Offset> {
         let available = &self.backlog.entries.index().available;
         let from = if self.awaits_store() { self.log.local_start } else { Offset::ZERO };
@@ -91,7 +93,8 @@ impl SharePartition {
         self.first_suspect().is_some()
     }
 
-    /// Whether a worker that shares its process should now become idle, for a record that must run alone.
+    /// Whether a worker that shares its process should now become idle, for a record that must run
+    /// alone.
     pub(crate) fn calls_idle_worker(&mut self, context: &QueueContext<'_>) -> bool {
         let IdleCall { next, pause } = self.idle_call;
         let is_due = next <= context.now && self.has_suspects();
@@ -125,8 +128,8 @@ impl SharePartition {
                 || self.has_keys_to_free())
     }
 
-    /// Locks the lowest available records that fit into `room`. Stops at a record that must be read first. Returns whether a
-    /// ticket with records waits for the next save.
+    /// Locks the lowest available records that fit into `room`. Stops at a record that must be read
+    /// first. Returns whether a ticket with records waits for the next save.
     pub(crate) fn acquire(
         &mut self,
         (request, fetch): (RequestId, &Fetch),
@@ -181,7 +184,8 @@ impl SharePartition {
         true
     }
 
-    /// Counts up to `fetch.records_max` available records for a worker that is woken. Returns false if all count for others already.
+    /// Counts up to `fetch.records_max` available records for a worker that is woken. Returns false
+    /// if all count for others already.
     pub(crate) fn promise(&mut self, fetch: &Fetch, context: &QueueContext<'_>) -> bool {
         let wanted =
             self.promised.saturating_add(fetch.records_max).min(self.lock_room(context.settings));
@@ -210,7 +214,8 @@ impl SharePartition {
             && (self.backlog.keys().may_have_waiting() || self.lock_room(settings) == 0)
     }
 
-    /// Applies the acknowledgement with this index as a whole, or not at all. After a success, a ticket waits for the next save.
+    /// Applies the acknowledgement with this index as a whole, or not at all. After a success, a
+    /// ticket waits for the next save.
     pub(crate) fn acknowledge(
         &mut self,
         (request, index): (RequestId, usize),
@@ -244,8 +249,9 @@ impl SharePartition {
         Ok(())
     }
 
-    /// Returns whether the receipt has its lock. Accepting or rejecting succeeds without the lock if the record is finished,
-    /// so that a worker can repeat it. Accepting fails if the record may have died instead.
+    /// Returns whether the receipt has its lock. Accepting or rejecting succeeds without the lock
+    /// if the record is finished, so that a worker can repeat it. Accepting fails if the record may
+    /// have died instead.
     fn check_receipt(
         &self,
         Receipt { offset, attempt, leader_epoch }: Receipt,
@@ -401,7 +407,8 @@ impl SharePartition {
         }
     }
 
-    /// Ends the locks of a member that has closed its session. Clients also close after an exception, so these attempts count.
+    /// Ends the locks of a member that has closed its session. Clients also close after an
+    /// exception, so these attempts count.
     pub(crate) fn close_session(&mut self, member: &Member, context: &QueueContext<'_>) {
         let locks = self.locks_of(member).into_iter().map(|(offset, _)| offset);
         for offset in locks.chain(self.former_locks_of(member)).collect::<Vec<_>>() {
@@ -415,7 +422,8 @@ impl SharePartition {
         }
     }
 
-    /// Fails the locks of a member whose connection has ended. Locks with key order stay, because the worker may still run.
+    /// Fails the locks of a member whose connection has ended. Locks with key order stay, because
+    /// the worker may still run.
     pub(crate) fn lose_session(&mut self, member: &Member, context: &QueueContext<'_>) {
         for (offset, _) in self.locks_of(member).into_iter().filter(|(_, is_ordered)| !is_ordered) {
             self.tally.expired += 1;
@@ -451,7 +459,8 @@ impl SharePartition {
         locks.take(count).map(|(offset, entry)| (*offset, entry.hash.is_some())).collect()
     }
 
-    /// Starts the time of renewed locks whose save is stored. Returns their end, unless a lock has ended meanwhile.
+    /// Starts the time of renewed locks whose save is stored. Returns their end, unless a lock has
+    /// ended meanwhile.
     pub(crate) fn grant_renewal(
         &mut self,
         locks: &[(Offset, u16)],
@@ -468,8 +477,9 @@ impl SharePartition {
         granted
     }
 
-    /// Starts the time of new locks whose save is stored, and returns their end. Returns the records instead if nobody waits
-    /// for them, if their save has taken half of their time, or if one of the locks has ended meanwhile.
+    /// Starts the time of new locks whose save is stored, and returns their end. Returns the
+    /// records instead if nobody waits for them, if their save has taken half of their time, or if
+    /// one of the locks has ended meanwhile.
     pub(crate) fn grant_delivery(
         &mut self,
         delivery: &Delivery,

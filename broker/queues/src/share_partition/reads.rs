@@ -1,7 +1,9 @@
-//! Reads the log: the scan finds new records, a rescan finds the next records of keys, and a load gets the record of an entry
-//! again. A share partition has one read in flight. Dead letters are made here, because they copy their records.
+//! Reads the log: the scan finds new records, a rescan finds the next records of keys, and a load
+//! gets the record of an entry again. A share partition has one read in flight. Dead letters are
+//! made here, because they copy their records.
 //!
-//! A read from the store that misses or fails is repeated after a pause, during which the records on the disk are read.
+//! A read from the store that misses or fails is repeated after a pause, during which the records
+//! on the disk are read.
 
 use std::time::Duration;
 
@@ -103,8 +105,9 @@ impl SharePartition {
         matches!(self.reading, Some((Purpose::Rescan, _)))
     }
 
-    /// The error that fetches get while the log cannot be read. Retention may overtake a read, and a load from
-    /// the store may take long; neither is an error. Damage ends no fetch, because other partitions may have records.
+    /// The error that fetches get while the log cannot be read. Retention may overtake a read, and
+    /// a load from the store may take long; neither is an error. Damage ends no fetch, because
+    /// other partitions may have records.
     pub(crate) fn read_error(&self) -> Option<&ApiError> {
         let error = self.read_failure.as_ref().map(|(error, _)| error);
         error.filter(|error| {
@@ -188,7 +191,8 @@ impl SharePartition {
         effects.push(Effect::Read(self.id, read));
     }
 
-    /// Adds the demand of commands and of the look ahead. The latter reads the store only to learn whether it responds again.
+    /// Adds the demand of commands and of the look ahead. The latter reads the store only to learn
+    /// whether it responds again.
     fn with_own_demand(&self, demand: Demand, now: Monotonic) -> Demand {
         let retries = self.looks_ahead(now) && self.is_stalled();
         let looks = self.looks_ahead(now)
@@ -207,7 +211,8 @@ impl SharePartition {
         demand: Demand,
         context: &QueueContext<'_>,
     ) -> [Option<Offset>; 3] {
-        // Load a record only if a fetch can take it now. Otherwise it would be loaded and evicted in a loop.
+        // Load a record only if a fetch can take it now. Otherwise it would be loaded and evicted
+        // in a loop.
         let is_wanted = demand.loads && self.lock_room(context.settings) > 0;
         let index = self.backlog.entries.index();
         let suspect = self.first_suspect().or(index.suspects.first().copied());
@@ -219,7 +224,8 @@ impl SharePartition {
         next.map(|it| it.filter(|offset| is_wanted && self.cache.find(*offset).is_none()))
     }
 
-    /// The end of a list whose records must be counted or freed, in the form of [`Self::next_cursor`].
+    /// The end of a list whose records must be counted or freed, in the form of
+    /// [`Self::next_cursor`].
     fn next_short_list(&self, demand: Demand, limits: Limits) -> Option<(Offset, Offset)> {
         let frees = self.has_keys_to_free()
             && demand.scans
@@ -296,7 +302,8 @@ impl SharePartition {
         self.read_failure = Some((error, now.plus(READ_PAUSE)));
     }
 
-    /// Sends the letters of dead records whose state is saved. Returns a record that must be read for its letter.
+    /// Sends the letters of dead records whose state is saved. Returns a record that must be read
+    /// for its letter.
     fn send_letters(
         &mut self,
         context: &QueueContext<'_>,

@@ -1,4 +1,5 @@
-//! Runs one leader for fixed histories. Reads return at once, and a history decides when the shard answers.
+//! Runs one leader for fixed histories. Reads return at once, and a history decides when the shard
+//! answers.
 
 use std::time::Duration;
 

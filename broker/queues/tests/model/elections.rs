@@ -9,7 +9,8 @@ use crate::driver::Script;
 use crate::log::{Log, Record};
 use crate::shard::GROUP;
 
-/// Any earlier log may come back. The queue must deliver exactly the records that differ from the log that it has finished.
+/// Any earlier log may come back. The queue must deliver exactly the records that differ from the
+/// log that it has finished.
 #[test]
 fn unclean_elections_deliver_exactly_the_replaced_records() {
     let mut revivals = 0;

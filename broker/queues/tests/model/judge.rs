@@ -33,7 +33,8 @@ pub struct Judge {
     pub hastened: BTreeSet<u64>,
     /// The records whose locks an operator may have broken.
     pub broken: BTreeSet<u64>,
-    /// For each record, the attempts in the letters that were sent for a redrive. Each permits one further life.
+    /// For each record, the attempts in the letters that were sent for a redrive. Each permits one
+    /// further life.
     pub redrives: BTreeMap<u64, BTreeSet<u16>>,
     /// The time of each record's last confirmed redrive.
     pub redriven: BTreeMap<u64, Monotonic>,
@@ -52,7 +53,8 @@ impl Judge {
         self.attempts.get(&name).and_then(BTreeSet::last).copied().unwrap_or(0)
     }
 
-    /// Notes that a record has ended with this attempt, unless a redrive has delivered it again since.
+    /// Notes that a record has ended with this attempt, unless a redrive has delivered it again
+    /// since.
     pub fn confirm(&mut self, name: u64, attempt: u16, now: Monotonic) {
         if attempt >= self.last_attempt(name) {
             self.confirmed.entry(name).or_insert((now, attempt));

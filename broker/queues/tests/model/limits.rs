@@ -1,4 +1,5 @@
-//! The limits on responses, on batches that are read ahead, and on entries while the shard's memory is full.
+//! The limits on responses, on batches that are read ahead, and on entries while the shard's memory
+//! is full.
 
 use std::time::Duration;
 
@@ -30,7 +31,8 @@ fn batches_beyond_the_limit_are_read_again() {
     {
         let mut script = Script::new();
         (0..10).for_each(|_| script.append(10));
-        // The limits fall after the first read, as they do when the broker opens further share partitions.
+        // The limits fall after the first read, as they do when the broker opens further share
+        // partitions.
         script.fetch(None, 1, 1 << 20);
         while script.reads.is_empty() {
             script.answer();

@@ -62,7 +62,8 @@ struct World {
     is_faulty: bool,
     keys: u8,
     settings: GroupSettings,
-    /// Until this time, the first leader has the default settings, and metadata from before the creation of the queue.
+    /// Until this time, the first leader has the default settings, and metadata from before the
+    /// creation of the queue.
     settings_arrive: Monotonic,
     limits: Limits,
     /// The last one is the true leader.

@@ -108,7 +108,8 @@ fn set_config(request: &Request<'_>) -> Result<Decision, Error> {
     Ok(Decision { records: vec![key.record(&new)], summary, response })
 }
 
-/// The settings in the body, as a record spells them. `null` removes a setting, and so does an empty value.
+/// The settings in the body, as a record spells them. `null` removes a setting, and so does an
+/// empty value.
 fn read_changes(request: &Request<'_>) -> Result<Object, Error> {
     let mut changes: Object = request.parse_body(Code::InvalidLevel, BODY_BYTES_MAX)?;
     // Some clients send back the name that they have read.

@@ -1,5 +1,5 @@
-//! Decides deletions. A soft deletion hides a version, but keeps its schema for the records that carry its id. Only then
-//! can a permanent deletion remove it.
+//! Decides deletions. A soft deletion hides a version, but keeps its schema for the records that
+//! carry its id. Only then can a permanent deletion remove it.
 
 use crate::call::Wanted;
 use crate::query::Visible;

@@ -11,7 +11,8 @@ use crate::rights::Need;
 use crate::state::Registry;
 use crate::subject::Subject;
 
-/// The message names only `subject`, or what its versions show anyway. So the right on that subject suffices.
+/// The message names only `subject`, or what its versions show anyway. So the right on that subject
+/// suffices.
 #[derive(Serialize)]
 struct Fault<'a> {
     kind: &'static str,

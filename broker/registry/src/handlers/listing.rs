@@ -1,4 +1,5 @@
-//! The lists of contexts, subjects and schemas. They leave out the subjects that the caller may not read.
+//! The lists of contexts, subjects and schemas. They leave out the subjects that the caller may not
+//! read.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The handlers of the routes. Each reads the state, and returns a response or the records of a change.
+//! The handlers of the routes. Each reads the state, and returns a response or the records of a
+//! change.
 
 pub(crate) mod compatibility;
 pub(crate) mod configuring;

@@ -1,7 +1,7 @@
 //! The calls that read one schema: by its id, its guid, its version, its metadata or its text.
 //!
-//! A subject without a context also stands for its namesakes in other contexts. They belong to the same topic, and so need the
-//! same rights.
+//! A subject without a context also stands for its namesakes in other contexts. They belong to the
+//! same topic, and so need the same rights.
 //!
 //! An id is sought in the given subject, then in its namesakes, then in any subject of the default
 //! context. If the subject names a context, only that is searched. A version or a text is sought in
@@ -44,7 +44,8 @@ fn first_readable<'a>(
     Ok(any)
 }
 
-/// The versions with this id in the subject of the call, or else in the first namesake that has any. The newest is first.
+/// The versions with this id in the subject of the call, or else in the first namesake that has
+/// any. The newest is first.
 fn uses_in_subject<'a>(request: &Request<'a>, id: i32) -> Vec<&'a Version> {
     let registry = request.registry;
     let asked = registry.aliased(&request.subject).unwrap_or_else(|| request.subject.clone());
@@ -67,7 +68,8 @@ pub(crate) fn by_id(request: &Request<'_>, id: i32, part: IdPart) -> Result<Resp
         DEFAULT_CONTEXT => format!("schema with id {id}"),
         other => format!("schema with id {id} in {}", Subject::within(other, "")),
     };
-    // Rights never choose the schema, because the caller would then decode its records with another schema.
+    // Rights never choose the schema, because the caller would then decode its records with another
+    // schema.
     let own = uses_in_subject(request, id);
     let context = own.first().map_or(request.subject.context(), |version| version.context());
     let all = || own.iter().copied().chain(registry.with_id(context, id));

@@ -1,4 +1,5 @@
-//! Decides a registration: finds the version that has the schema already, or gives the schema a version and an id.
+//! Decides a registration: finds the version that has the schema already, or gives the schema a
+//! version and an id.
 //!
 //! With the next number in the field `version`, even an earlier schema makes a new version. So does
 //! -1, unless the latest version has the schema. The metadata gets the number as
@@ -35,7 +36,8 @@ use crate::subject::VersionKey;
 /// Each new id writes the highest ids of all contexts.
 const CONTEXTS_MAX: usize = 1_000;
 
-/// A context keeps its highest id for ever. So the right on one topic must not suffice to use up all contexts.
+/// A context keeps its highest id for ever. So the right on one topic must not suffice to use up
+/// all contexts.
 const UNRESERVED_CONTEXTS: usize = 100;
 
 pub(crate) fn register(request: &Request<'_>) -> Result<Decision, Error> {
@@ -64,7 +66,8 @@ pub(crate) fn register(request: &Request<'_>) -> Result<Decision, Error> {
     show_registered(request, found).map(Decision::from)
 }
 
-/// New records should not carry an id with two schemas. An older version is not repeated, because it would become the latest.
+/// New records should not carry an id with two schemas. An older version is not repeated, because
+/// it would become the latest.
 fn needs_new_id(request: &Request<'_>, found: &Version) -> bool {
     request.registry.is_ambiguous(found)
         && request.takes_versions()
@@ -107,7 +110,8 @@ fn add(request: &Request<'_>, mut submitted: Submitted<'_>) -> Result<Decision, 
     }
 }
 
-/// The versions in other contexts that readers of the subject get for this id, until the subject has the id itself.
+/// The versions in other contexts that readers of the subject get for this id, until the subject
+/// has the id itself.
 fn hidden_by<'a>(request: &'a Request<'a>, id: i32) -> impl Iterator<Item = &'a Version> {
     let namesakes = request.registry.namesakes(&request.subject);
     namesakes.flat_map(move |namesake| request.registry.with_id_in(&namesake, id))
@@ -181,8 +185,8 @@ fn new_schema(request: &Request<'_>, submitted: &Submitted<'_>) -> Result<Arc<Sc
     Ok(Schema::new(content, guid))
 }
 
-/// Different schemas can have the same hash: it leaves out the format, the context of references, and the borders between the
-/// parts of a contract.
+/// Different schemas can have the same hash: it leaves out the format, the context of references,
+/// and the borders between the parts of a contract.
 fn free_guid(request: &Request<'_>, content: &Content) -> Uuid {
     let targets = || content.references.iter().map(|it| it.target(request.subject.context()));
     let is_other = |it: &Version| it.schema.content != *content || !it.targets().eq(targets());
@@ -193,7 +197,8 @@ fn free_guid(request: &Request<'_>, content: &Content) -> Uuid {
     guid
 }
 
-/// Soft-deleted versions keep their numbers. So do missing versions to which others refer, whose meaning would change.
+/// Soft-deleted versions keep their numbers. So do missing versions to which others refer, whose
+/// meaning would change.
 fn next_version(request: &Request<'_>) -> Result<VersionKey, Error> {
     let last = request.versions(Visible::All).next_back().map_or(0, |it| it.key.number);
     let mut keys = (last..i32::MAX).map(|before| VersionKey::new(&request.subject, before + 1));

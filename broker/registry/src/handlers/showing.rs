@@ -50,7 +50,8 @@ impl<'a> Shown<'a> {
     pub(crate) fn stored(request: &Request<'_>, version: &'a Version) -> Self {
         let is_old = request.is_of_old_client();
         let mut content = Cow::Borrowed(&version.schema.content);
-        // The rest of a contract stays. A later client without the header would otherwise skip its rules, such as encryption.
+        // The rest of a contract stays. A later client without the header would otherwise skip its
+        // rules, such as encryption.
         if is_old && content.metadata.is_some() {
             contract::remove_number(content.to_mut());
         }
@@ -75,7 +76,8 @@ impl<'a> Shown<'a> {
         if request.query.text("referenceFormat") == Some("qualified") {
             for reference in &mut shown.content.to_mut().references {
                 let target = reference.target(version.context());
-                // Without its prefix, a subject of the default context would mean the context of the schema.
+                // Without its prefix, a subject of the default context would mean the context of
+                // the schema.
                 if target.subject.context() == version.context() {
                     target.subject.as_str().clone_into(&mut reference.subject);
                 }

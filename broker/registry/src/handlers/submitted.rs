@@ -43,7 +43,8 @@ const LATEST: i32 = -1;
 /// Enough for the largest schema with each byte escaped.
 const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// The limit for the metadata, and for the rules. Parsed JSON can take a hundred times the memory of its text.
+/// The limit for the metadata, and for the rules. Parsed JSON can take a hundred times the memory
+/// of its text.
 const CONTRACT_BYTES_MAX: usize = 256 * 1024;
 
 /// The members that are checked before they are parsed.
@@ -77,7 +78,8 @@ pub(crate) struct Submitted<'a> {
     pub(crate) id: Option<i32>,
     pub(crate) number: Option<Wanted>,
     pub(crate) guid: Option<Uuid>,
-    /// Whether the setting `normalize` was not applied, because the client's records would have been misread.
+    /// Whether the setting `normalize` was not applied, because the client's records would have
+    /// been misread.
     pub(crate) is_left_unnormalized: bool,
     /// Whether the schema is that of the latest version, because the body has none.
     is_inherited: bool,
@@ -142,7 +144,8 @@ impl<'a> Submitted<'a> {
         Ok(submitted)
     }
 
-    /// Normalizes the schema, if the call or the settings ask for that. Protobuf's messages may get other indexes.
+    /// Normalizes the schema, if the call or the settings ask for that. Protobuf's messages may get
+    /// other indexes.
     fn normalize(&mut self) -> Result<(), Error> {
         let is_asked = self.request.query.is_set("normalize");
         let is_import = matches!(self.purpose, Purpose::Import(_));
@@ -181,7 +184,8 @@ impl<'a> Submitted<'a> {
         Code::InvalidSchema.because(format!("Invalid {} schema: {problem}", self.content.format))
     }
 
-    /// Makes the checks that only a new version must pass, and adds the metadata and rules that it inherits.
+    /// Makes the checks that only a new version must pass, and adds the metadata and rules that it
+    /// inherits.
     pub(crate) fn prepare_as_new(&mut self) -> Result<(), Error> {
         self.check_references()?;
         contract::check_rules(self.content.rules.as_ref())?;
@@ -223,8 +227,8 @@ impl<'a> Submitted<'a> {
         content
     }
 
-    /// The first of `versions` with the same schema and the closest contract. A request without references also finds a
-    /// version with references.
+    /// The first of `versions` with the same schema and the closest contract. A request without
+    /// references also finds a version with references.
     pub(crate) fn find_closest<'v>(
         &self,
         versions: &[&'v Version],
@@ -247,7 +251,8 @@ impl<'a> Submitted<'a> {
                 (&self.content, Likeness::AsFarAsGiven),
             ]
         };
-        // An earlier version without rules would let a producer skip those of the latest, such as encryption.
+        // An earlier version without rules would let a producer skip those of the latest, such as
+        // encryption.
         let inherits_rules = self.content.rules.is_none() && completed.rules.is_some();
         for &(content, likeness) in inherits_rules.then_some(&as_new).into_iter().chain(contracts) {
             let matches = contract::matcher(content, likeness);
@@ -289,7 +294,8 @@ impl<'a> Submitted<'a> {
         self.find_text(linked, sources::identity)
     }
 
-    /// Searches the versions with references, if the request has none, as the schema of a generated class.
+    /// Searches the versions with references, if the request has none, as the schema of a generated
+    /// class.
     fn find_resolved<'v>(
         &self,
         versions: impl Iterator<Item = &'v Version>,
@@ -301,7 +307,8 @@ impl<'a> Submitted<'a> {
         self.find_text(referring, sources::resolved_identity)
     }
 
-    /// The exact text wins. It needs no parser, so it also finds a schema that only another registry could parse.
+    /// The exact text wins. It needs no parser, so it also finds a schema that only another
+    /// registry could parse.
     fn find_text<'v>(
         &self,
         versions: impl Iterator<Item = &'v Version>,

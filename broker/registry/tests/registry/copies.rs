@@ -1,4 +1,5 @@
-//! The copy of the registry in the store, and its way back. `BLESS=1` writes the golden file if it is missing.
+//! The copy of the registry in the store, and its way back. `BLESS=1` writes the golden file if it
+//! is missing.
 
 use std::fs;
 

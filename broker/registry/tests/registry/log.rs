@@ -50,7 +50,8 @@ impl Log {
         skipped
     }
 
-    /// Keeps the last record of each key below `below`, unless it is a tombstone. Returns the number of removed records.
+    /// Keeps the last record of each key below `below`, unless it is a tombstone. Returns the
+    /// number of removed records.
     pub fn compact(&mut self, below: i64) -> usize {
         let last: BTreeMap<_, _> =
             self.between(0, below).map(|it| (it.record.key.clone(), it.offset)).collect();

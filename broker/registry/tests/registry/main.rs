@@ -1,8 +1,9 @@
 //! The registry's state machine, with a list in place of its log.
 //!
-//! `routes` and `bad_input` call the REST API; `records` pins the format of `_schemas`, and replays the records of other
-//! registries; `model` runs random histories against the three guarantees; `fuzz` mutates records, paths and bodies;
-//! `copies` pins the copy in the store of tiered topics, and restores it. The other modules state their themes.
+//! `routes` and `bad_input` call the REST API; `records` pins the format of `_schemas`, and replays
+//! the records of other registries; `model` runs random histories against the three guarantees;
+//! `fuzz` mutates records, paths and bodies; `copies` pins the copy in the store of tiered topics,
+//! and restores it. The other modules state their themes.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

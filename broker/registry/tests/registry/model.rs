@@ -1,4 +1,5 @@
-//! Random histories of overlapping calls, with late commits, lost responses, compactions, changes of the leader, and losses.
+//! Random histories of overlapping calls, with late commits, lost responses, compactions, changes
+//! of the leader, and losses.
 //!
 //! The judge reads the committed records itself, and has a check of compatibility of its own.
 
@@ -254,7 +255,8 @@ impl World<'_> {
         Ok(())
     }
 
-    /// The new leader has all committed batches and some others, and serves once those are committed, too.
+    /// The new leader has all committed batches and some others, and serves once those are
+    /// committed, too.
     fn change_leader(&mut self) -> Verdict {
         let kept = self.rng.usize(..=self.batch_ends.len());
         self.totals.lost_changes += self.batch_ends.drain(kept..).count() as u64;
@@ -286,7 +288,8 @@ impl World<'_> {
         self.change_leader()
     }
 
-    /// The version that a producer finds for a subject, in any context, is the version that its consumers read.
+    /// The version that a producer finds for a subject, in any context, is the version that its
+    /// consumers read.
     fn read_ids(&mut self) -> Verdict {
         let get = |world: &Self, path: String| match world.step("GET", &path, &Value::Null) {
             Step::Respond(response) => serde_json::from_slice::<Value>(&response.body).unwrap(),

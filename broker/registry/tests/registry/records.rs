@@ -253,7 +253,8 @@ fn losses_in_a_row_skip_to_different_ids() {
     assert_ne!(first_restore, second_restore);
 }
 
-/// The first leader finds an id that the second has lost, and each attachment finds the same log in the same epoch.
+/// The first leader finds an id that the second has lost, and each attachment finds the same log in
+/// the same epoch.
 #[test]
 fn skips_differ_whatever_the_losses_have_left() {
     let next_id = |epoch: i32, highest: i32, cause: fn(&mut Facts)| {

@@ -1,11 +1,13 @@
-//! The rights that depend on the state. `broker/tests/security/rights/` has those that follow from the path.
+//! The rights that depend on the state. `broker/tests/security/rights/` has those that follow from
+//! the path.
 
 use serde_json::{Value, json};
 use thalweg_protocol::access::Operation::{AlterConfigs, Delete, Write};
 
 use crate::site::{Rights, Site, avro, referring, with};
 
-/// The caller has rights only on `orders`. The ids are 1 of `shared`, 2 of `payments-value`, and 3 of `invoices-value`.
+/// The caller has rights only on `orders`. The ids are 1 of `shared`, 2 of `payments-value`, and 3
+/// of `invoices-value`.
 fn site() -> Site {
     let mut site = Site::new();
     site.register("shared", avro(&["a"]));

@@ -86,7 +86,8 @@ fn same_schema_has_one_id_in_any_spelling() {
 
 #[test]
 fn each_level_admits_its_changes() {
-    // The versions 1 and 2 are compatible in both directions. Each new schema breaks one direction with one of them.
+    // The versions 1 and 2 are compatible in both directions. Each new schema breaks one direction
+    // with one of them.
     let changes: [&[&str]; 4] = [&["a?", "b?", "c"], &["a?", "b"], &["a?", "b?", "x?"], &["b?"]];
     let levels = [
         ("NONE", [true, true, true, true]),

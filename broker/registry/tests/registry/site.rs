@@ -133,7 +133,8 @@ impl Site {
     }
 }
 
-/// The body for an Avro record with these fields of the type `int`. A name that ends in `?` has a default.
+/// The body for an Avro record with these fields of the type `int`. A name that ends in `?` has a
+/// default.
 pub fn avro(fields: &[&str]) -> Value {
     let field = |name: &&str| match name.strip_suffix('?') {
         Some(name) => json!({ "name": name, "type": "int", "default": 0 }),

@@ -1,7 +1,7 @@
 //! Changes users, ACLs and quotas.
 //!
-//! This broker checks the caller's rights and derives the keys of passwords, so no password travels between brokers. The
-//! controller checks the values.
+//! This broker checks the caller's rights and derives the keys of passwords, so no password travels
+//! between brokers. The controller checks the values.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::access::{Acl, Operation, Secret};
@@ -19,9 +19,11 @@ pub(crate) struct Request {
     /// The changes of one list take effect together or not at all.
     pub(crate) lists: Vec<Vec<Change>>,
     pub(crate) validate_only: bool,
-    /// Whether the failure of a list is the failure of the request, for a request with a single list.
+    /// Whether the failure of a list is the failure of the request, for a request with a single
+    /// list.
     pub(crate) fails_as_a_whole: bool,
-    /// Whether the request concerns quotas even without a change, as when it only removes unknown quotas.
+    /// Whether the request concerns quotas even without a change, as when it only removes unknown
+    /// quotas.
     pub(crate) is_of_quotas: bool,
 }
 
@@ -116,7 +118,8 @@ impl Change {
         matches!(self, Self::Edit(AccessEdit::SetQuota { .. } | AccessEdit::RemoveQuota { .. }))
     }
 
-    /// Kafka's clients send a salted password instead of the password, but that suffices to log in with SCRAM.
+    /// Kafka's clients send a salted password instead of the password, but that suffices to log in
+    /// with SCRAM.
     const fn has_secret(&self) -> bool {
         matches!(self, Self::Password { .. } | Self::Edit(AccessEdit::SetCredential { .. }))
     }

@@ -1,4 +1,5 @@
-//! Copies users, ACLs and quotas for a backup. This is the only response with the salts and keys of passwords.
+//! Copies users, ACLs and quotas for a backup. This is the only response with the salts and keys of
+//! passwords.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{ExportAccessRequest, ExportAccessResponse};

@@ -7,10 +7,12 @@ use thalweg_sasl::derive_credential;
 use crate::api::Failure;
 use crate::base::ReadPool;
 
-/// With the longest user name, a login with PLAIN still fits the frame limit that applies before a login.
+/// With the longest user name, a login with PLAIN still fits the frame limit that applies before a
+/// login.
 const PASSWORD_BYTES_MAX: usize = 1024;
 
-/// One credential for each hash, so that a client can choose its mechanism. Takes milliseconds, so it runs in the pool.
+/// One credential for each hash, so that a client can choose its mechanism. Takes milliseconds, so
+/// it runs in the pool.
 pub(super) async fn derive_credentials(
     pool: &ReadPool,
     password: &Secret,

@@ -1,4 +1,5 @@
-//! Describes brokers, their log directories, and problems with them. Never touches a disk: the description matters most when one hangs.
+//! Describes brokers, their log directories, and problems with them. Never touches a disk: the
+//! description matters most when one hangs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -116,7 +117,8 @@ pub(super) fn state(image: &Image, broker: &Broker) -> &'static str {
     }
 }
 
-/// Whether the broker has returned with an older copy of a disk, and a replica on it has not caught up yet.
+/// Whether the broker has returned with an older copy of a disk, and a replica on it has not caught
+/// up yet.
 fn is_restoring(image: &Image, broker: &Broker) -> bool {
     let is_behind = |partition: &crate::cluster::Partition| {
         let replica = partition.replica(broker.id);

@@ -1,6 +1,8 @@
-//! Finds the problems that only this broker knows of, for the check of the cluster. Never touches a disk.
+//! Finds the problems that only this broker knows of, for the check of the cluster. Never touches a
+//! disk.
 //!
-//! The result has at most one entry of each kind, or for each log directory, so its size is bounded.
+//! The result has at most one entry of each kind, or for each log directory, so its size is
+//! bounded.
 
 use std::collections::BTreeMap;
 
@@ -174,7 +176,8 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
     problems
 }
 
-/// The problems that parts of the broker have reported. The first part of each kind stands for the others.
+/// The problems that parts of the broker have reported. The first part of each kind stands for the
+/// others.
 fn parts(me: BrokerId, readiness: &Readiness) -> Vec<OwnProblem> {
     let mut by_kind: BTreeMap<ProblemKind, Vec<(String, String)>> = BTreeMap::new();
     for (kind, part, reason) in readiness.listed() {

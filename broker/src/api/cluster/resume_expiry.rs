@@ -1,4 +1,5 @@
-//! Takes an operator's word that this broker's clock is right, which ends a pause of the expiry by age.
+//! Takes an operator's word that this broker's clock is right, which ends a pause of the expiry by
+//! age.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{ResumeExpiryRequest, ResumeExpiryResponse};

@@ -63,8 +63,8 @@ pub(crate) struct BrokerSettings {
     pub(crate) stored_for_all: Configs,
 }
 
-/// Upper estimates of sizes in a response: a resource without its name and settings, all settings of a broker, and a
-/// setting or one of its sources without name and value.
+/// Upper estimates of sizes in a response: a resource without its name and settings, all settings
+/// of a broker, and a setting or one of its sources without name and value.
 const RESOURCE_BYTES: usize = 64;
 const BROKER_BYTES: usize = 8 * 1024;
 const SETTING_BYTES: usize = 12;

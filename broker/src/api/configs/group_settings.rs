@@ -67,9 +67,9 @@ pub(super) async fn change_group(
     Ok(())
 }
 
-/// Dead letters disclose the records of a queue, and the brokers write them without a user. So naming their topic, or switching
-/// on copies, needs the rights to write that topic and to read the topics of the queue. `queues::copies` checks the
-/// topics that are added later.
+/// Dead letters disclose the records of a queue, and the brokers write them without a user. So
+/// naming their topic, or switching on copies, needs the rights to write that topic and to read the
+/// topics of the queue. `queues::copies` checks the topics that are added later.
 async fn check_dead_letters(
     services: &Services,
     context: &Context,

@@ -1,5 +1,5 @@
-//! Reads the partitions of a fetch. Most partitions of a large fetch are idle, so a partition without records is read again only
-//! after it has changed.
+//! Reads the partitions of a fetch. Most partitions of a large fetch are idle, so a partition
+//! without records is read again only after it has changed.
 
 use std::cell::Cell;
 
@@ -36,11 +36,13 @@ enum Remote {
     Unused,
     /// A partition waits for a load, whose end counts as a change.
     Loading,
-    /// A partition has records from the store. They end with their block, however long the fetch waits.
+    /// A partition has records from the store. They end with their block, however long the fetch
+    /// waits.
     Served,
 }
 
-/// Leads from a changed partition to all its places in the request, since a client may name a partition several times.
+/// Leads from a changed partition to all its places in the request, since a client may name a
+/// partition several times.
 #[derive(Clone, Copy)]
 enum Link {
     /// The item's partition is not watched yet.
@@ -58,7 +60,8 @@ impl Attempt {
         let count = request.items.len();
         let (mut items, mut links) = (Vec::with_capacity(count), Vec::with_capacity(count));
         let mut active = Vec::new();
-        // A notification comes a moment after its change, so a fetch that does not wait reads everything.
+        // A notification comes a moment after its change, so a fetch that does not wait reads
+        // everything.
         let waits = !request.wait_max.is_zero() && request.bytes_min > 0;
         for (place, item) in request.items.iter().enumerate() {
             let named = watched.name(item.partition, place);
@@ -77,8 +80,9 @@ impl Attempt {
         Self { cache, ..self }
     }
 
-    /// Returns false if the reads would wait for the disk, or keep a worker thread from other connections for long. Then the
-    /// attempt is incomplete until [`update_blocking`](Self::update_blocking).
+    /// Returns false if the reads would wait for the disk, or keep a worker thread from other
+    /// connections for long. Then the attempt is incomplete until
+    /// [`update_blocking`](Self::update_blocking).
     pub(super) fn update_now(&mut self, table: &Table, request: &Request) -> bool {
         self.add_changed(table);
         self.active.len() <= ITEMS_AT_ONCE && self.update(table, request, Partition::fetch_now)
@@ -245,9 +249,9 @@ fn is_idle(item: &Item, fetched: &Fetched) -> bool {
     item.offset >= fetched.readable_end()
 }
 
-/// Reads on while `fetched` has no records, or returns `None` if `reading` does. A read ends with its segment, and compaction
-/// may empty many segments. librdkafka takes each response without records for a record that is too large, and reports an error
-/// from the eleventh on.
+/// Reads on while `fetched` has no records, or returns `None` if `reading` does. A read ends with
+/// its segment, and compaction may empty many segments. librdkafka takes each response without
+/// records for a record that is too large, and reports an error from the eleventh on.
 fn skip_emptied(
     wanted: ReadRequest,
     reading: impl Fn(&ReadRequest) -> Result<Option<Fetched>, PartitionError>,

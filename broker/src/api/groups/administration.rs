@@ -88,8 +88,9 @@ impl Call for Describe {
     }
 }
 
-/// Removes the topics that the caller may not describe. As in Kafka, fails instead if the broker has assigned such a topic to a
-/// member. The subscriptions and assignments of classic members are opaque, and stay as the members have sent them.
+/// Removes the topics that the caller may not describe. As in Kafka, fails instead if the broker
+/// has assigned such a topic to a member. The subscriptions and assignments of classic members are
+/// opaque, and stay as the members have sent them.
 fn withhold_topics(view: &View, group: &mut DescribedGroup) -> Result<(), Failure> {
     if group.kind == GroupKind::Consumer {
         let assigned = group.members.iter().flat_map(|it| it.owned.iter().chain(&it.target));

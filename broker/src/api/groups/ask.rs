@@ -9,8 +9,8 @@ use crate::api::{Context, Failure, Hint, Services, Started};
 use crate::cluster::{OFFSETS_TOPIC, OWNERS_SINCE};
 use crate::coordinator::{self, Answer, CoordinatorError, GroupError, TransactionError};
 
-/// Groups that one request asks about at the same time. A request with thousands of names must not fill the queues that
-/// heartbeats of other groups need.
+/// Groups that one request asks about at the same time. A request with thousands of names must not
+/// fill the queues that heartbeats of other groups need.
 const ASKED_MAX: usize = 64;
 
 /// One result for each name, in the order of the request.
@@ -50,7 +50,8 @@ pub(in crate::api) fn refused(answer: Result<Answer, CoordinatorError>) -> Failu
     answer.err().map_or_else(other_answer, Failure::from)
 }
 
-/// The shards that this broker leads. Requests that only read their state depend on their newest records.
+/// The shards that this broker leads. Requests that only read their state depend on their newest
+/// records.
 pub(in crate::api) fn led_shards<C>(_: &C, services: &Services) -> Vec<TopicPartition> {
     let (image, me) = (services.metadata.image(), services.config.broker_id());
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return Vec::new() };
@@ -58,7 +59,8 @@ pub(in crate::api) fn led_shards<C>(_: &C, services: &Services) -> Vec<TopicPart
     led.map(|partition| TopicPartition::new(topic.id, partition.index)).collect()
 }
 
-/// Refuses names that occur more than once. Otherwise a short request could demand a very large response.
+/// Refuses names that occur more than once. Otherwise a short request could demand a very large
+/// response.
 pub(in crate::api) fn check_distinct<'a>(
     kind: &str,
     mut names: impl Iterator<Item = &'a String>,
@@ -69,7 +71,8 @@ pub(in crate::api) fn check_distinct<'a>(
     Err(Failure::new(ErrorCode::InvalidRequest, message))
 }
 
-/// Asks about each group, a limited number at a time. The first requests are in their queues when this returns.
+/// Asks about each group, a limited number at a time. The first requests are in their queues when
+/// this returns.
 pub(in crate::api) fn for_each<T, A: Future>(
     groups: Vec<T>,
     ask: impl Fn(T) -> A,

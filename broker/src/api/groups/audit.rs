@@ -18,8 +18,9 @@ pub(super) type NewOffset = (TopicPartition, Offset);
 
 type Results = Vec<(TopicPartition, Result<(), Failure>)>;
 
-/// Starts a request that changes the `offsets` of a group, and audits its effect with the old offsets. A consumer that assigns
-/// partitions to itself commits in the same way as an operator, so such lines are counted if they are frequent.
+/// Starts a request that changes the `offsets` of a group, and audits its effect with the old
+/// offsets. A consumer that assigns partitions to itself commits in the same way as an operator, so
+/// such lines are counted if they are frequent.
 pub(in crate::api) fn audit_offsets(
     services: &Services,
     context: &Context,

@@ -17,7 +17,8 @@ use crate::coordinator::{self, Answer, ClientInfo, Heartbeat, HeartbeatAnswer, R
 /// The number of heartbeats in a session while no partitions move, as in Kafka.
 const HEARTBEATS_PER_SESSION: u32 = 9;
 
-/// A heartbeat of Kafka's consumers, which leave the session timeout and the interval to the broker.
+/// A heartbeat of Kafka's consumers, which leave the session timeout and the interval to the
+/// broker.
 #[derive(Debug)]
 pub(crate) struct PacedHeartbeat(pub(crate) Heartbeat);
 
@@ -97,7 +98,8 @@ impl Call for Heartbeat {
         let Some(view) = guard.view_to_check(Operation::Describe) else {
             return Ok(Permit::whole());
         };
-        // A heartbeat need not repeat the subscription, and may have the id of another user's member.
+        // A heartbeat need not repeat the subscription, and may have the id of another user's
+        // member.
         Ok(Permit::whole().amended(move |answer: &mut HeartbeatAnswer| {
             for topic in answer.target.iter_mut().flatten() {
                 if !view.shows(&topic.name) {

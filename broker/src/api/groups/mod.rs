@@ -1,7 +1,7 @@
 //! Requests about groups: coordinators, membership, committed offsets, descriptions.
 //!
-//! A request is in the coordinator's queue when its handler returns, so the requests of one connection are handled in their
-//! order.
+//! A request is in the coordinator's queue when its handler returns, so the requests of one
+//! connection are handled in their order.
 
 mod administration;
 mod ask;

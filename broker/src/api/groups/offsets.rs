@@ -106,7 +106,8 @@ impl Call for FetchAllOffsets {
     }
 }
 
-/// Refuses the offsets of topics that the caller may not describe, or omits them if the request names no topics.
+/// Refuses the offsets of topics that the caller may not describe, or omits them if the request
+/// names no topics.
 fn withhold_offsets(view: &View, offsets: &mut EachPartition<CommittedOffset>, wants_all: bool) {
     if wants_all {
         offsets.retain(|(at, _)| view.shows_id(at.topic));

@@ -1,4 +1,5 @@
-//! Limits the size of responses with committed offsets. A short request could otherwise use all memory.
+//! Limits the size of responses with committed offsets. A short request could otherwise use all
+//! memory.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,8 +14,8 @@ use crate::coordinator::{CommittedOffset, Each, FetchOffsets};
 /// The size of an offset in a response without its metadata. An upper estimate.
 const OFFSET_BYTES: usize = 32;
 
-/// Refuses requests that repeat many partitions, before anything is copied: each time, the response contains the metadata
-/// again.
+/// Refuses requests that repeat many partitions, before anything is copied: each time, the response
+/// contains the metadata again.
 pub(super) fn check_repetitions(
     fetches: &[FetchOffsets],
     config: &BrokerConfig,

@@ -14,7 +14,8 @@ use crate::config::AccessMode;
 /// One result for each partition, in the order of the request.
 type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
 
-/// Checks one request against the current rights of its caller. Audits denials and administrative changes.
+/// Checks one request against the current rights of its caller. Audits denials and administrative
+/// changes.
 pub(crate) struct Guard<'a> {
     services: &'a Services,
     context: &'a Context,
@@ -31,7 +32,8 @@ impl<'a> Guard<'a> {
         View::new(self.services.metadata.image(), Arc::clone(rights), request)
     }
 
-    /// The view for checks of this operation; `None` if they would neither refuse nor audit anything.
+    /// The view for checks of this operation; `None` if they would neither refuse nor audit
+    /// anything.
     pub(crate) fn view_to_check(&self, operation: Operation) -> Option<View> {
         self.context.rights.checks(operation).then(|| self.view())
     }
@@ -54,8 +56,8 @@ impl<'a> Guard<'a> {
         Ok(Permit::whole())
     }
 
-    /// Checks an operation on users, ACLs or quotas, which is an operation on the cluster. Refuses also in `report`, and
-    /// refuses every anonymous caller.
+    /// Checks an operation on users, ACLs or quotas, which is an operation on the cluster. Refuses
+    /// also in `report`, and refuses every anonymous caller.
     pub(crate) fn require_for_access(&self, operation: Operation) -> Result<(), Failure> {
         self.require_security()?;
         let Context { rights, request, .. } = self.context;

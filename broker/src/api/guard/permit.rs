@@ -1,4 +1,5 @@
-//! The result of a rule: which items of a request reach the handler, and which parts of the response reach the caller.
+//! The result of a rule: which items of a request reach the handler, and which parts of the
+//! response reach the caller.
 
 use crate::api::{Failure, Started};
 
@@ -9,7 +10,8 @@ pub(crate) type Verdict<R> = Result<Permit<R>, Failure>;
 /// response, so that the futures are compiled only for the requests whose rules amend something.
 type Amendment<R> = Box<dyn FnOnce(Started<R>) -> Started<R> + Send>;
 
-/// The permission to handle a request with the response `R`. Costs nothing unless something is withheld.
+/// The permission to handle a request with the response `R`. Costs nothing unless something is
+/// withheld.
 #[must_use]
 pub(crate) struct Permit<R> {
     has_withheld: bool,
@@ -22,8 +24,9 @@ impl<R: Send + 'static> Permit<R> {
         Self { has_withheld: false, amendment: None }
     }
 
-    /// Removes the items that fail `check` from the request. The handler must respond with one of the `entries` for each
-    /// remaining item. The entries that `refused` makes are then inserted at the places of the removed items.
+    /// Removes the items that fail `check` from the request. The handler must respond with one of
+    /// the `entries` for each remaining item. The entries that `refused` makes are then inserted at
+    /// the places of the removed items.
     pub(crate) fn each<I, E: Send + 'static>(
         items: &mut Vec<I>,
         mut check: impl FnMut(&I) -> Result<(), Failure>,

@@ -9,8 +9,8 @@ use crate::api::Failure;
 use crate::auth::{Resource, Rights};
 use crate::cluster::{Broker, Image, Topic};
 
-/// One image for one request. Shows all brokers, but a topic only together with a right on it. The frontends have no other
-/// access to the metadata.
+/// One image for one request. Shows all brokers, but a topic only together with a right on it. The
+/// frontends have no other access to the metadata.
 #[derive(Clone, Debug)]
 pub(crate) struct View {
     image: Arc<Image>,
@@ -128,7 +128,8 @@ impl View {
         id: TopicId,
     ) -> Result<(), Failure> {
         let Some(topic) = self.image.topic(id) else {
-            // The controller, a log or a newer image may know the id, so no handler must get it unchecked.
+            // The controller, a log or a newer image may know the id, so no handler must get it
+            // unchecked.
             if self.rights.is_restricted() && id != TopicId::NONE {
                 let message = format!("there is no topic with id {id}");
                 return Err(Failure::new(ErrorCode::UnknownTopic, message));
@@ -142,8 +143,8 @@ impl View {
         )
     }
 
-    /// Checks an operation on a topic that the request does not name. Unless the caller may describe the topic, the error has
-    /// `description` instead of its name.
+    /// Checks an operation on a topic that the request does not name. Unless the caller may
+    /// describe the topic, the error has `description` instead of its name.
     pub(in crate::api) fn require_concealed(
         &self,
         operation: Operation,

@@ -38,7 +38,8 @@ impl Call for Request {
         Ok(guard.partitions(operation, &mut self.items, |at| *at, |it| &mut it.items))
     }
 
-    /// Requests the runs and returns without waiting for them. Clients repeat the request to see the progress.
+    /// Requests the runs and returns without waiting for them. Clients repeat the request to see
+    /// the progress.
     fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
             let log = |at: TopicPartition| {

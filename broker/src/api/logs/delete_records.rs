@@ -1,6 +1,8 @@
-//! Raises the log start. Readers lose access to the records below it at once; their disk space is freed soon after.
+//! Raises the log start. Readers lose access to the records below it at once; their disk space is
+//! freed soon after.
 //!
-//! A tiered partition first commits its new log start to the metadata, so it needs the controller, but not the store.
+//! A tiered partition first commits its new log start to the metadata, so it needs the controller,
+//! but not the store.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,8 +55,8 @@ impl Call for Request {
         ))
     }
 
-    /// Runs in the read pool, because the log start is synced before the response. By then every in-sync replica has it, too:
-    /// none may bring the records back when it is elected.
+    /// Runs in the read pool, because the log start is synced before the response. By then every
+    /// in-sync replica has it, too: none may bring the records back when it is elected.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
             let image = services.metadata.image();

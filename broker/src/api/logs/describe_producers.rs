@@ -1,4 +1,5 @@
-//! Describes the idempotent and transactional producers of partitions that have a replica on this broker.
+//! Describes the idempotent and transactional producers of partitions that have a replica on this
+//! broker.
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
 

@@ -1,6 +1,7 @@
 //! Searches a range of one partition for records that match a filter.
 //!
-//! Keeps no state between requests. Each request does a bounded amount of work, and its response says which offsets remain.
+//! Keeps no state between requests. Each request does a bounded amount of work, and its response
+//! says which offsets remain.
 //!
 //! 1. `broker/src/frontend/native/find.rs` translates `FindRecords`. `find_records.rs` checks the
 //!    right to read, and lowers the request's limit of bytes to the broker's limit and the client's

@@ -8,7 +8,8 @@ use crate::api::{Call, Checked, Failure, Guard, Operation, Started, Verdict};
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) items: Vec<Item>,
-    /// Whether epochs without records have an end, too. Kafka's consumers take a missing end for a truncation.
+    /// Whether epochs without records have an end, too. Kafka's consumers take a missing end for a
+    /// truncation.
     pub(crate) counts_empty_epochs: bool,
 }
 
@@ -19,7 +20,8 @@ pub(crate) struct Item {
     pub(crate) wanted: LeaderEpoch,
 }
 
-/// The largest epoch that is not above the wanted one, and its end. `None` if there is no such epoch.
+/// The largest epoch that is not above the wanted one, and its end. `None` if there is no such
+/// epoch.
 pub(crate) type Found = Option<(LeaderEpoch, Offset)>;
 
 #[derive(Debug)]

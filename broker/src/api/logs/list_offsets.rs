@@ -23,8 +23,8 @@ const REMOTE_LOOKUPS_AT_ONCE: usize = 16;
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) items: Vec<Item>,
-    /// Whether the latest offset is the end of the records that a consumer can get. `None` in the first version of
-    /// the native request, which means yes for a broker and no for a client.
+    /// Whether the latest offset is the end of the records that a consumer can get. `None` in the
+    /// first version of the native request, which means yes for a broker and no for a client.
     pub(crate) for_lag: Option<bool>,
 }
 
@@ -55,8 +55,8 @@ impl Call for Request {
         ))
     }
 
-    /// Runs in the read pool, because searches by time read the disk. A new leader first waits until it knows the high
-    /// watermark.
+    /// Runs in the read pool, because searches by time read the disk. A new leader first waits
+    /// until it knows the high watermark.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
             let known = async {

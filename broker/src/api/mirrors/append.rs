@@ -30,7 +30,8 @@ impl From<AppendMirroredRequest> for AppendMirrored {
 
 impl Call for AppendMirrored {
     type Response = AppendMirroredResponse;
-    /// A copier deletes records after an empty append, so a leader that has missed the promotion must not answer it.
+    /// A copier deletes records after an empty append, so a leader that has missed the promotion
+    /// must not answer it.
     const WAIT: Wait<Self> = Wait::ForLeadership(|request, _| {
         request.0.iter().filter(|(_, append)| append.is_empty()).map(|(at, _)| *at).collect()
     });

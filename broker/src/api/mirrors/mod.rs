@@ -1,4 +1,5 @@
-//! The requests of copiers: appending to mirrors, promoting them, and copying the offsets of groups.
+//! The requests of copiers: appending to mirrors, promoting them, and copying the offsets of
+//! groups.
 
 mod append;
 mod offsets;

@@ -60,7 +60,8 @@ impl Call for CopyGroup {
 }
 
 impl CopyGroup {
-    /// The metadata of such a commit describes its entries, so the copier must find it missing after an upgrade.
+    /// The metadata of such a commit describes its entries, so the copier must find it missing
+    /// after an upgrade.
     fn without_entries(mut self) -> CopyOffsets {
         for item in self.copy.items.iter_mut().filter(|it| self.entries.contains_key(&it.partition))
         {

@@ -6,9 +6,10 @@
 //!                  <-interval->
 //! ```
 //!
-//! A wait pays only if the cores have no spare time, and if it does not slow the producers down. A producer that waits for each
-//! response writes again right after that response, so such a *prompt* request never waits. Only *sporadic* requests, which
-//! follow a silence of two intervals, count as a reason for an interval.
+//! A wait pays only if the cores have no spare time, and if it does not slow the producers down. A
+//! producer that waits for each response writes again right after that response, so such a *prompt*
+//! request never waits. Only *sporadic* requests, which follow a silence of two intervals, count as
+//! a reason for an interval.
 //!
 //! | at the end of a period | the interval |
 //! |---|---|
@@ -30,7 +31,8 @@ const STEP: Duration = Duration::from_millis(1);
 /// A request is prompt if it follows the last response on its connection within this time.
 const PROMPT_WITHIN: Duration = Duration::from_millis(2);
 
-/// With fewer sporadic requests in a period, even the longest interval would gather hardly two of them.
+/// With fewer sporadic requests in a period, even the longest interval would gather hardly two of
+/// them.
 const SPORADIC_MIN: u32 = 16;
 
 /// The interval grows above the first share of busy cores, and shrinks below the second.
@@ -59,14 +61,15 @@ impl Pace {
         Self { interval, interval_max, round, period }
     }
 
-    /// Whether a request after this silence may wait at all. Callers ask this first, because the answer needs no lock.
+    /// Whether a request after this silence may wait at all. Callers ask this first, because the
+    /// answer needs no lock.
     pub(super) fn concerns(silence: Duration, interval_max: Duration) -> bool {
         silence > PROMPT_WITHIN && !interval_max.is_zero()
     }
 
-    /// Returns the time of the round for a small request, unless that is now. `silence` is the time since the last response
-    /// on its connection, and `now` never falls. `busy_percent` is called at most once in a period, and tells how busy the cores
-    /// were since its previous call.
+    /// Returns the time of the round for a small request, unless that is now. `silence` is the time
+    /// since the last response on its connection, and `now` never falls. `busy_percent` is called
+    /// at most once in a period, and tells how busy the cores were since its previous call.
     pub(super) fn request(
         &mut self,
         silence: Duration,

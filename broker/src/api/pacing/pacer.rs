@@ -1,4 +1,5 @@
-//! The driver of the [`Pace`]: measures the load, and releases each gathering when its round is due.
+//! The driver of the [`Pace`]: measures the load, and releases each gathering when its round is
+//! due.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -35,7 +36,8 @@ impl Pacer {
         Self { state: Mutex::new(state), interval_max, tasks, paced_requests }
     }
 
-    /// The gathering for the appends of a small request that follows `silence` on its connection; `None` if they need not wait.
+    /// The gathering for the appends of a small request that follows `silence` on its connection;
+    /// `None` if they need not wait.
     pub(in crate::api) fn gathering(
         &self,
         silence: Duration,

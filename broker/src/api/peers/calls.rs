@@ -20,7 +20,8 @@ pub(crate) struct CallServer {
     /// Runs the reports about ended connections.
     runtime: Handle,
     tasks: Tasks,
-    /// Cancelled when this broker stops. Then it ends the connections itself, and there is nothing to report.
+    /// Cancelled when this broker stops. Then it ends the connections itself, and there is nothing
+    /// to report.
     stop: CancellationToken,
     /// The number of connections of each incarnation of a broker.
     connections: Mutex<HashMap<u64, usize>>,

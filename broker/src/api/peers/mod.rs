@@ -1,5 +1,5 @@
-//! Requests of other brokers. Only connections whose other end has authenticated itself as a broker of this cluster may send
-//! them.
+//! Requests of other brokers. Only connections whose other end has authenticated itself as a broker
+//! of this cluster may send them.
 
 mod calls;
 mod replicas;

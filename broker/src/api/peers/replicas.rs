@@ -1,4 +1,5 @@
-//! Handles the requests of other brokers about the partitions of this one: those of followers, and calls about transactions.
+//! Handles the requests of other brokers about the partitions of this one: those of followers, and
+//! calls about transactions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,7 +107,8 @@ impl FollowerSession {
             let no_coordinator =
                 || Failure::new(ErrorCode::NotCoordinator, "this broker has no coordinator");
             let coordinator = server.coordinator.as_ref().ok_or_else(no_coordinator)?;
-            // A permit may be held for seconds, and the broker stops only when its calls have ended.
+            // A permit may be held for seconds, and the broker stops only when its calls have
+            // ended.
             let reply = server.stop.run_until_cancelled(coordinator.answer_peer(call, timeout));
             let stopping = || Failure::new(ErrorCode::ShuttingDown, "the broker is stopping");
             Ok(reply.await.ok_or_else(stopping)??.encode())

@@ -106,7 +106,8 @@ fn refuse<T>(name: &str) -> Started<T> {
     Started::Ready(Err(refusal(name)))
 }
 
-/// The error on a connection that is not from a broker, or that was opened for other requests. No ACL grants these requests.
+/// The error on a connection that is not from a broker, or that was opened for other requests. No
+/// ACL grants these requests.
 fn refusal(name: &str) -> Failure {
     let message = format!(
         "{name} is accepted only from brokers of this cluster, on a connection that was opened for it"

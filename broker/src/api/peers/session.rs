@@ -6,7 +6,7 @@ use super::{CallerSession, FollowerSession};
 pub(crate) enum Session {
     /// For calls of `cluster`.
     Calls(CallerSession),
-    /// For a broker that follows partitions of this one, that coordinates a group which reads them, or that calls about
-    /// transactions.
+    /// For a broker that follows partitions of this one, that coordinates a group which reads them,
+    /// or that calls about transactions.
     Replicas(FollowerSession),
 }

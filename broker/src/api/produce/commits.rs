@@ -24,7 +24,8 @@ pub(super) async fn wait(
 ) -> Result<Response, Failure> {
     let deadline = tokio::time::sleep(timeout);
     tokio::pin!(deadline);
-    // The last batch is usually committed last, so waiting for it first saves a wake-up for each other batch.
+    // The last batch is usually committed last, so waiting for it first saves a wake-up for each
+    // other batch.
     for Uncommitted { place, partition, commit } in waiting.into_iter().rev() {
         let outcome = tokio::select! {
             biased;

@@ -1,5 +1,6 @@
-//! Appends the batches with which a transaction begins in their partitions. Each needs a permit: the number of the open
-//! transaction, from its coordinator. Later batches of the transaction need no permit.
+//! Appends the batches with which a transaction begins in their partitions. Each needs a permit:
+//! the number of the open transaction, from its coordinator. Later batches of the transaction need
+//! no permit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,8 @@ use crate::partition::{Accepted, Gathering, Partition};
 /// How long permitted batches wait for the permit of the connection's next request.
 const NEXT_PERMIT_WAIT_MAX: Duration = Duration::from_millis(2);
 
-/// Lets the batches of consecutive requests share a sync. librdkafka sends a request for each partition of a transaction.
+/// Lets the batches of consecutive requests share a sync. librdkafka sends a request for each
+/// partition of a transaction.
 pub(super) struct PermittedRound {
     /// Has the batches of the previous request.
     pub(super) earlier: Option<Arc<Gathering>>,
@@ -36,8 +38,8 @@ impl Unpermitted {
     }
 }
 
-/// Gets one permit for all batches within `timeout`, and appends them in their order. Returns the place, the partition and the
-/// result of each.
+/// Gets one permit for all batches within `timeout`, and appends them in their order. Returns the
+/// place, the partition and the result of each.
 pub(super) async fn append_permitted(
     services: &Services,
     transaction: &Transaction,
@@ -83,7 +85,8 @@ fn number_for(
         return Err(Failure::new(ErrorCode::InvalidRequest, message));
     }
     permit.as_ref().copied().map_err(|failure| {
-        // A code such as `NotCoordinator` is about the call of this broker. The producer only has to send its batch again.
+        // A code such as `NotCoordinator` is about the call of this broker. The producer only has
+        // to send its batch again.
         let is_final = !failure.code.is_retriable();
         let code = if is_final { failure.code } else { ErrorCode::CoordinatorNotAvailable };
         Failure::new(code, format!("{partition}: nothing was written: {failure}"))

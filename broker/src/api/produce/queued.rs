@@ -25,7 +25,8 @@ pub(super) struct Queued {
     pub(super) result: QueuedResult,
 }
 
-/// Weaker `acks` need checks of the leadership around each write, and transactions may need a permit before later batches.
+/// Weaker `acks` need checks of the leadership around each write, and transactions may need a
+/// permit before later batches.
 pub(super) fn may_queue(request: &Request) -> bool {
     request.acks == Acks::All
         && request.transaction.is_none()
@@ -43,7 +44,8 @@ impl Queued {
         let lost = |_| PartitionError::MaybeLost { name: partition.to_string() };
         let batch = match (&mut self.result).await.map_err(lost)?? {
             AppendAttempt::Accepted(accepted) => return Ok(accepted),
-            // This batch repeats sequences, so it is not appended, and later batches need not wait for it.
+            // This batch repeats sequences, so it is not appended, and later batches need not wait
+            // for it.
             AppendAttempt::NeedsComparison(repetition) => {
                 let compared = services.decompressor.compare(partition, *repetition);
                 let compared = Box::pin(tokio::time::timeout(timeout, compared)).await;

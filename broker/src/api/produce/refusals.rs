@@ -1,4 +1,5 @@
-//! The reasons for which a produce request refuses a valid batch, apart from those of its partition.
+//! The reasons for which a produce request refuses a valid batch, apart from those of its
+//! partition.
 
 use std::time::Duration;
 
@@ -24,8 +25,8 @@ pub(super) fn check_still_leads(services: &Services, partition: &Partition) -> R
     Err(Failure::new(ErrorCode::LeaderNotAvailable, message))
 }
 
-/// The error for an id that the cluster has not assigned. If a producer could choose its own id, the producer that is
-/// assigned the same one later would lose its first batches as duplicates.
+/// The error for an id that the cluster has not assigned. If a producer could choose its own id,
+/// the producer that is assigned the same one later would lose its first batches as duplicates.
 pub(super) fn not_given(
     services: &Services,
     partition: &Partition,
@@ -47,9 +48,9 @@ pub(super) fn not_given(
     Failure::new(ErrorCode::LeaderNotAvailable, message)
 }
 
-/// The error for the id of another user. Such a batch could fence the producer of that user, or make
-/// its next batch look like a duplicate. After `UnknownProducer`, a client would send the records
-/// again under a new id, although an earlier attempt may have stored them.
+/// The error for the id of another user. Such a batch could fence the producer of that user, or
+/// make its next batch look like a duplicate. After `UnknownProducer`, a client would send the
+/// records again under a new id, although an earlier attempt may have stored them.
 pub(super) fn foreign(partition: &Partition, producer: ProducerId) -> Failure {
     let message = format!(
         "{partition}: producer {producer}: this id was assigned to another user; create a new producer"
@@ -66,7 +67,8 @@ pub(super) fn not_checked(partition: &Partition, timeout: Duration) -> Failure {
     Failure::new(ErrorCode::TimedOut, message)
 }
 
-/// The error for a duplicate whose original is committed, but so old that its offset is not remembered.
+/// The error for a duplicate whose original is committed, but so old that its offset is not
+/// remembered.
 pub(super) fn forgotten(partition: &Partition) -> Failure {
     Failure::new(
         ErrorCode::DuplicateSequence,

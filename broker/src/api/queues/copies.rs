@@ -1,7 +1,8 @@
 //! The limits on adding a topic to a queue that has dead letters.
 //!
-//! Brokers write the copies without a user. So whoever connects a topic with a dead-letter topic must be able to copy the
-//! records too: the user who changes the settings for the present topics, and the user who adds a topic for that topic.
+//! Brokers write the copies without a user. So whoever connects a topic with a dead-letter topic
+//! must be able to copy the records too: the user who changes the settings for the present topics,
+//! and the user who adds a topic for that topic.
 
 use thalweg_protocol::{ErrorCode, TopicId, TopicName};
 
@@ -31,7 +32,8 @@ pub(super) fn own_letters(services: &Services, group: &str) -> Option<(TopicId, 
     Some((image.topic_named(name)?.id, message))
 }
 
-/// Fails if the start may add a topic, and the caller may not. A group that becomes a queue brings all its topics.
+/// Fails if the start may add a topic, and the caller may not. A group that becomes a queue brings
+/// all its topics.
 pub(in crate::api) async fn check_start(
     services: &Services,
     context: &Context,

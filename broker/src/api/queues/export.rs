@@ -13,7 +13,8 @@ use crate::base::run_blocking;
 use crate::cluster::WITNESSES_SINCE;
 use crate::coordinator::{Answer, Request};
 
-/// The size of the entries in a response from which further partitions get only their start offsets.
+/// The size of the entries in a response from which further partitions get only their start
+/// offsets.
 const ENTRIES_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 #[derive(Debug)]
@@ -48,7 +49,8 @@ impl Call for ExportQueue {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let answer = services.groups.ask(Request::ExportQueue(self.0), context.timeout);
-        // Until the cluster can no longer go back, its backups must stay readable for the earlier release.
+        // Until the cluster can no longer go back, its backups must stay readable for the earlier
+        // release.
         let is_upgraded = services.metadata.image().metadata_version() >= WITNESSES_SINCE;
         let bytes_max = if is_upgraded { ENTRIES_BYTES_MAX } else { 0 };
         Started::pending(async move {

@@ -1,4 +1,5 @@
-//! Requests about queues. Their members, lists and descriptions are those of `groups`, and their settings those of `configs`.
+//! Requests about queues. Their members, lists and descriptions are those of `groups`, and their
+//! settings those of `configs`.
 
 mod copies;
 mod export;

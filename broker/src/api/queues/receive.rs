@@ -14,7 +14,8 @@ use crate::api::{
 };
 use crate::coordinator::Acquired;
 
-/// The time for saves after the wait for records. A client learns in time that its acknowledgements are unconfirmed.
+/// The time for saves after the wait for records. A client learns in time that its acknowledgements
+/// are unconfirmed.
 const SAVE_MAX: Duration = Duration::from_secs(10);
 
 /// A response with so few bytes of records needs no share of the memory for responses.
@@ -114,7 +115,8 @@ impl Call for Receive {
     }
 }
 
-/// Removes the partitions of the queue's own dead-letter topic from a fetch, which would add that topic to the queue.
+/// Removes the partitions of the queue's own dead-letter topic from a fetch, which would add that
+/// topic to the queue.
 fn refuse_own_letters(
     fetch: &mut Fetch,
     services: &Services,
@@ -158,7 +160,8 @@ fn limit(request: &mut Request, services: &Services, context: &Context) {
     let bytes_max =
         usize::try_from(services.config.limits.fetch_bytes_max.bytes()).unwrap_or(usize::MAX);
     let bytes_max = bytes_max.min(context.fetch_allowance.unwrap_or(usize::MAX));
-    // A response that does not fit is dropped, and its records are returned. Other responses need room meanwhile.
+    // A response that does not fit is dropped, and its records are returned. Other responses need
+    // room meanwhile.
     let bytes_max = bytes_max.min((context.response_room / 8).max(BYTES_MIN));
     request.fetch.take_if(|fetch| fetch.records_max == 0 || bytes_max == 0);
     let mut wait = Duration::ZERO;
@@ -169,7 +172,8 @@ fn limit(request: &mut Request, services: &Services, context: &Context) {
     request.timeout = within.min(wait + SAVE_MAX);
 }
 
-/// Checks the rights again, because records may have arrived after a revocation. Their locks then expire.
+/// Checks the rights again, because records may have arrived after a revocation. Their locks then
+/// expire.
 fn received(
     response: Response,
     acknowledged: Vec<TopicPartition>,

@@ -80,7 +80,8 @@ impl Call for CallRegistry {
             View::new(services.metadata.image(), Arc::clone(&context.rights), context.request);
         let call = Arc::new(RegistryCall { call, body: self.body, caller: Box::new(view) });
         Started::pending(async move {
-            // The rest of the time is for this response, which says more than the connection's timeout.
+            // The rest of the time is for this response, which says more than the connection's
+            // timeout.
             let result =
                 timeout(context.timeout / 10 * 9, respond(&services, &context, &call)).await;
             Ok(match result.unwrap_or_else(|_elapsed| Err(timed_out())) {

@@ -1,4 +1,5 @@
-//! Loads the registry as soon as this broker leads it, so that its faults are reported without a call.
+//! Loads the registry as soon as this broker leads it, so that its faults are reported without a
+//! call.
 
 use std::sync::Arc;
 use std::time::Duration;

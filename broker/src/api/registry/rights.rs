@@ -5,7 +5,8 @@ use thalweg_registry::{Caller, Need};
 
 use crate::api::{Resource, View};
 
-/// The topic whose ACLs decide. A right on `_schemas` stands in for that on the subject's topic, unless an ACL denies that.
+/// The topic whose ACLs decide. A right on `_schemas` stands in for that on the subject's topic,
+/// unless an ACL denies that.
 pub(super) fn deciding_topic<'a>(view: &View, need: Need<'a>) -> &'a str {
     let Need { operation, topic: Some(topic) } = need else { return SCHEMAS_TOPIC };
     let own = Resource::Topic(topic);

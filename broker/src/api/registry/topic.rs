@@ -35,8 +35,8 @@ pub(crate) async fn create(services: &Services, timeout: Duration) -> Result<(),
     }
 }
 
-/// Asks the controller about a topic that this broker's image lacks. The image may be a moment behind, and a consumer must
-/// not be told that a new id is unknown.
+/// Asks the controller about a topic that this broker's image lacks. The image may be a moment
+/// behind, and a consumer must not be told that a new id is unknown.
 pub(super) async fn is_missing(services: &Services, timeout: Duration) -> Result<bool, Failure> {
     let results = services.metadata.create_topics(vec![new_topic()], true, timeout).await?;
     Ok(!results.iter().any(|it| it.as_ref().is_err_and(|it| it.code() == ErrorCode::TopicExists)))

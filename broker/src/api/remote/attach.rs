@@ -1,4 +1,5 @@
-//! Reads the catalog and the schemas, finds the records that would be hidden, and has the controller continue the tiered topics.
+//! Reads the catalog and the schemas, finds the records that would be hidden, and has the
+//! controller continue the tiered topics.
 
 use std::time::Duration;
 
@@ -226,7 +227,8 @@ impl Attach<'_> {
         }))
     }
 
-    /// Uses at most half of the request's time, and returns a warning if that leaves partitions out.
+    /// Uses at most half of the request's time, and returns a warning if that leaves partitions
+    /// out.
     async fn add_stored_ranges(
         &self,
         continued: &[Continued],
@@ -251,7 +253,8 @@ impl Attach<'_> {
     }
 }
 
-/// Below metadata version 6, the controller cannot keep pending markers. Returns a warning if some may exist.
+/// Below metadata version 6, the controller cannot keep pending markers. Returns a warning if some
+/// may exist.
 fn check_no_marker_is_dropped(order: &AttachOrder) -> Result<Option<String>, Refusal> {
     let remedy = "to keep their outcomes in later backups and standbys, run `thalweg cluster upgrade` before the attach";
     let mut markers = order.pending_markers.iter().flat_map(|(_, markers)| markers);

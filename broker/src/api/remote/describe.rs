@@ -1,4 +1,5 @@
-//! Describes the store as this broker sees it, and the tiers of the partitions that it leads. Sends no request to the store.
+//! Describes the store as this broker sees it, and the tiers of the partitions that it leads. Sends
+//! no request to the store.
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{

@@ -24,7 +24,8 @@ pub(super) struct Restoration {
     pub(super) warnings: Vec<String>,
 }
 
-/// Fails with a retriable error unless this broker leads `_schemas`, so that the client asks the other brokers.
+/// Fails with a retriable error unless this broker leads `_schemas`, so that the client asks the
+/// other brokers.
 pub(super) async fn restore_schemas(
     services: &Services,
     store: &dyn Store,

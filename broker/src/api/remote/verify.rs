@@ -1,4 +1,5 @@
-//! Checks the objects of one partition, for a short time. The client continues with further requests.
+//! Checks the objects of one partition, for a short time. The client continues with further
+//! requests.
 //!
 //! If the disk still has damaged records, the leader keeps them, and stores them again.
 
@@ -56,7 +57,8 @@ impl Call for VerifyRemoteRequest {
             let local_start = partition.reader().local_start();
             if response.damaged.iter().any(|damage| damage.end > local_start) {
                 let request = SuspectObjects { partitions: vec![at], reads_records: self.records };
-                // The damage is reported anyway. A cluster that is not upgraded yet refuses the request.
+                // The damage is reported anyway. A cluster that is not upgraded yet refuses the
+                // request.
                 drop(services.metadata.execute(request, timeout / 4).await);
             }
             Ok(response)

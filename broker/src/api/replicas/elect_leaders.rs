@@ -77,7 +77,8 @@ impl Call for Request {
     }
 }
 
-/// Pins a partition whose leader the operator has chosen freely: otherwise the balancer would undo the election.
+/// Pins a partition whose leader the operator has chosen freely: otherwise the balancer would undo
+/// the election.
 async fn elect(
     metadata: &MetadataHandle,
     election: &Election,
@@ -92,8 +93,9 @@ async fn elect(
     metadata.execute(Elect { partitions: vec![partition], leader, unclean }, timeout).await
 }
 
-/// Whether a replica would lead whose disk may have lost records, without the operator's consent to a loss. The controller
-/// accepts that, because a broker sends the same request for a log that it knows to be intact.
+/// Whether a replica would lead whose disk may have lost records, without the operator's consent to
+/// a loss. The controller accepts that, because a broker sends the same request for a log that it
+/// knows to be intact.
 fn skips_comparison(image: &Image, election: &Election) -> bool {
     let is_waiting = |entry: &Partition| {
         entry.awaits_comparison() && entry.recovering.contains(&election.leader)

@@ -1,5 +1,5 @@
-//! Holds one kind of election in those partitions that need it, as Kafka's tools request. Unlike `elect_leaders`, it never
-//! names a broker, so it pins nothing.
+//! Holds one kind of election in those partitions that need it, as Kafka's tools request. Unlike
+//! `elect_leaders`, it never names a broker, so it pins nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,7 +37,8 @@ pub(crate) enum Election {
     NotNeeded,
 }
 
-/// The results by topic, in the order of the request. [`ErrorCode::LeaderNotAvailable`] means that no replica fits.
+/// The results by topic, in the order of the request. [`ErrorCode::LeaderNotAvailable`] means that
+/// no replica fits.
 pub(crate) type Elections = Vec<(String, Vec<(PartitionIndex, Result<Election, Failure>)>)>;
 
 /// The controller's decision for each partition that it was asked about.
@@ -57,7 +58,8 @@ impl Call for Request {
             let topics = topics.unwrap_or_else(|| kind.needed_in(&image));
             let mut decisions = Decisions::new();
             for part in kind.candidates(&image, &topics).chunks(ELECTIONS_MAX) {
-                // The controller chooses the broker: this image may be too old to know which replicas are complete.
+                // The controller chooses the broker: this image may be too old to know which
+                // replicas are complete.
                 let (leader, unclean) = (BrokerId::NONE, kind == Kind::Unclean);
                 let elect = Elect { partitions: part.to_vec(), leader, unclean };
                 let left = deadline.saturating_duration_since(Instant::now());
@@ -98,8 +100,8 @@ impl Kind {
         needed.collect()
     }
 
-    /// The partitions whose election is needed and can succeed, each once. Otherwise the controller could move the leadership
-    /// to another replica than the preferred replica.
+    /// The partitions whose election is needed and can succeed, each once. Otherwise the controller
+    /// could move the leadership to another replica than the preferred replica.
     fn candidates(
         self,
         image: &Image,

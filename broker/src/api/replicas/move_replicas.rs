@@ -7,7 +7,8 @@ use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Ve
 use crate::cluster::request::MoveReplicas;
 use crate::cluster::{Image, MoveAction, MoveOrder, MoveReason, Refusal};
 
-/// The most brokers and partitions that a request may name in all. More would exceed the size of a call between brokers.
+/// The most brokers and partitions that a request may name in all. More would exceed the size of a
+/// call between brokers.
 const NAMED_MAX: usize = 400_000;
 
 /// Changes of placements; each succeeds or fails on its own.

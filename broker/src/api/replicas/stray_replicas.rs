@@ -1,4 +1,5 @@
-//! Lists and removes folders that were set aside because the metadata did not contain their partitions.
+//! Lists and removes folders that were set aside because the metadata did not contain their
+//! partitions.
 
 use std::path::Path;
 

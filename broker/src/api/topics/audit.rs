@@ -47,7 +47,8 @@ pub(super) fn alteration(change: &TopicChange) -> Intent {
     Intent::new(operation, Resource::Topic(&change.name), parts.join("; "))
 }
 
-/// Compares only the parts that the change names: another request may have changed the rest meanwhile.
+/// Compares only the parts that the change names: another request may have changed the rest
+/// meanwhile.
 pub(super) fn altered(
     before: &Image,
     after: &Image,

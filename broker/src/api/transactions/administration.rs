@@ -16,7 +16,8 @@ use crate::coordinator::{
     TransactionState,
 };
 
-/// Lists the transactional ids that this broker coordinates. An empty list or `None` filters nothing.
+/// Lists the transactional ids that this broker coordinates. An empty list or `None` filters
+/// nothing.
 #[derive(Debug)]
 pub(crate) struct List {
     pub(crate) states: Vec<TransactionState>,
@@ -36,8 +37,9 @@ pub(crate) struct Described {
     pub(crate) topics: Vec<(String, Vec<PartitionIndex>)>,
 }
 
-/// Aborts the open transaction of each producer in its partition, if no coordinator knows that transaction. Any other
-/// transaction may have been committed in other partitions, so only its coordinator can end it.
+/// Aborts the open transaction of each producer in its partition, if no coordinator knows that
+/// transaction. Any other transaction may have been committed in other partitions, so only its
+/// coordinator can end it.
 #[derive(Debug)]
 pub(crate) struct AbortOrphans(pub(crate) Vec<(TopicPartition, ProducerId)>);
 

@@ -1,4 +1,5 @@
-//! Audits the abort of a transaction by the start of a new producer, which is also how an operator aborts it.
+//! Audits the abort of a transaction by the start of a new producer, which is also how an operator
+//! aborts it.
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -15,7 +16,8 @@ pub(in crate::api) struct AuditedStart {
 }
 
 impl AuditedStart {
-    /// Must be called before the start is queued, so that the shard first describes the transaction.
+    /// Must be called before the start is queued, so that the shard first describes the
+    /// transaction.
     pub(in crate::api) fn begin(services: &Services, context: &Context, id: &str) -> Self {
         let open = context.rights.audits_changes().then(|| {
             let describe = Request::Transaction(id.to_owned(), TransactionRequest::Describe);

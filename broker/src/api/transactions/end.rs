@@ -17,7 +17,8 @@ pub(crate) struct End {
     pub(crate) pair: ProducerPair,
     /// Whether to commit; otherwise the transaction is aborted.
     pub(crate) commit: bool,
-    /// Whether the next transaction has a new epoch, so that no late request of this transaction can join it.
+    /// Whether the next transaction has a new epoch, so that no late request of this transaction
+    /// can join it.
     pub(crate) raises_epoch: bool,
 }
 
@@ -54,7 +55,8 @@ impl Call for End {
     }
 }
 
-/// Queues a request that returns a pair. If the shard needs a new producer id for that, repeats the request with such an id.
+/// Queues a request that returns a pair. If the shard needs a new producer id for that, repeats the
+/// request with such an id.
 pub(in crate::api) fn ask_for_pair<R>(
     services: Arc<Services>,
     id: String,

@@ -1,4 +1,5 @@
-//! Commits the offsets of a group in a transaction. They stay pending until the transaction's marker reaches the group's shard.
+//! Commits the offsets of a group in a transaction. They stay pending until the transaction's
+//! marker reaches the group's shard.
 
 use thalweg_protocol::{ProducerPair, TransactionNumber};
 
@@ -11,7 +12,8 @@ use crate::coordinator::{Commit, CoordinatorError, Request, TransactionalCommit}
 pub(crate) struct CommitOffsets {
     pub(crate) transactional_id: String,
     pub(crate) pair: ProducerPair,
-    /// Whether the request adds the group to the transaction; otherwise the group must belong to it.
+    /// Whether the request adds the group to the transaction; otherwise the group must belong to
+    /// it.
     pub(crate) enlists: bool,
     pub(crate) commit: Commit,
 }
@@ -24,7 +26,8 @@ impl Call for CommitOffsets {
         self.commit.rule(guard)
     }
 
-    /// Blocks the connection until the permit has arrived. Otherwise a later commit could overtake this commit.
+    /// Blocks the connection until the permit has arrived. Otherwise a later commit could overtake
+    /// this commit.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::Blocking(Box::pin(async move {
             let permit = match self.permit(&services, &context).await {

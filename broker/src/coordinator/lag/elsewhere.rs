@@ -66,7 +66,8 @@ impl Elsewhere {
         Self { me, metadata, leaders, reads: Semaphore::new(READS_AT_ONCE) }
     }
 
-    /// Brokers of release 0.2.0 answer every question about the latest offset with [`LogEnd::Records`].
+    /// Brokers of release 0.2.0 answer every question about the latest offset with
+    /// [`LogEnd::Records`].
     fn are_all_current(&self) -> bool {
         self.metadata.image().metadata_version() >= DEFAULTS_SINCE
     }

@@ -1,4 +1,5 @@
-//! Finds the timestamp of the next record that a group will read, in a local replica or at the leader.
+//! Finds the timestamp of the next record that a group will read, in a local replica or at the
+//! leader.
 
 use bytes::Bytes;
 use thalweg_protocol::batch::BatchReader;
@@ -9,7 +10,8 @@ use crate::partition::Partition;
 /// The number of bytes read from a partition at a time.
 pub(super) const READ_BYTES: usize = 64 * 1024;
 
-/// The maximum number of reads to find the next record, because compaction may have emptied batches.
+/// The maximum number of reads to find the next record, because compaction may have emptied
+/// batches.
 pub(super) const READS_MAX: usize = 16;
 
 /// The result of looking at some batches.
@@ -19,7 +21,8 @@ pub(super) enum Scan {
     Continue(Offset),
 }
 
-/// Looks for the first record at or after `from`. `None` if there are no batches, or they are damaged.
+/// Looks for the first record at or after `from`. `None` if there are no batches, or they are
+/// damaged.
 pub(super) fn scan(batches: Bytes, from: Offset) -> Option<Scan> {
     let mut next = None;
     for batch in BatchReader::new(batches) {

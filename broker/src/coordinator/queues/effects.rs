@@ -28,7 +28,8 @@ use crate::remote_reads;
 /// The time for one attempt of a call.
 const CALL_MAX: Duration = Duration::from_secs(5);
 
-/// The time for which a read waits for the store. The load continues, while the share partition reads local records.
+/// The time for which a read waits for the store. The load continues, while the share partition
+/// reads local records.
 const LOAD_WAIT: Duration = Duration::from_millis(100);
 
 /// The size up to which any thread of the pool decompresses a batch. Larger batches take turns.
@@ -132,7 +133,8 @@ impl Executor {
         Ok(Some(found.offset).filter(|offset| *offset != Offset::NONE))
     }
 
-    /// Appends letters to the partition whose number is that of their source, modulo the number of partitions.
+    /// Appends letters to the partition whose number is that of their source, modulo the number of
+    /// partitions.
     pub(super) async fn append_letters(
         &self,
         group: String,

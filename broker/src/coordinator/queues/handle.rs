@@ -27,7 +27,8 @@ pub(crate) struct Queues {
     requests: Arc<AtomicU64>,
 }
 
-/// A request whose response is awaited. Dropping it returns the records that the request has acquired.
+/// A request whose response is awaited. Dropping it returns the records that the request has
+/// acquired.
 #[derive(Debug)]
 pub(crate) struct Begun {
     id: RequestId,
@@ -72,7 +73,8 @@ impl Queues {
         }
     }
 
-    /// Passes a request to the task of its queue at once, so that the requests of a connection keep their order.
+    /// Passes a request to the task of its queue at once, so that the requests of a connection keep
+    /// their order.
     pub(crate) fn begin(&self, group: &str, request: Request) -> Result<Begun, ApiError> {
         let id = RequestId(self.requests.fetch_add(1, Ordering::Relaxed));
         let (reply, response) = oneshot::channel();
@@ -99,7 +101,8 @@ impl Queues {
         Ok(worker)
     }
 
-    /// The connection of a member's session has ended. If the queue is overloaded, the locks expire instead.
+    /// The connection of a member's session has ended. If the queue is overloaded, the locks expire
+    /// instead.
     pub(crate) fn lose_session(&self, group: &str, member: Member) {
         if let Some(worker) = self.workers.running.locked().get(group) {
             drop(worker.try_send(Message::LoseSession(member)));
@@ -141,7 +144,8 @@ impl Begun {
 }
 
 impl Acquired {
-    /// Returns the records, without counting their attempts. If the queue is overloaded, their locks expire instead.
+    /// Returns the records, without counting their attempts. If the queue is overloaded, their
+    /// locks expire instead.
     pub(crate) fn give_back(self) {
         drop(self.worker.try_send(Message::Unsent(self.deliveries)));
     }

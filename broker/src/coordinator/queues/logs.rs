@@ -27,7 +27,8 @@ impl Logs for LedLogs<'_> {
         let facts = |partition: &Arc<Partition>| {
             // Read first: the high watermark only rises once it is known.
             let knows_high_watermark = partition.knows_high_watermark();
-            // Read before the log start, so that it is never the higher of both in a partition without tiering.
+            // Read before the log start, so that it is never the higher of both in a partition
+            // without tiering.
             let local_start = partition.reader().local_start();
             let log_end = partition.reader().log_end();
             let empty = partition.fetch(&read_request(leader_epoch, self.isolation, log_end, 0))?;

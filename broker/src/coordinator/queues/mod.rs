@@ -1,7 +1,9 @@
-//! Runs the queues of the partitions that are led here: one task for each [`Queue`](thalweg_queues::Queue).
+//! Runs the queues of the partitions that are led here: one task for each
+//! [`Queue`](thalweg_queues::Queue).
 //!
-//! Decides nothing about a record. A task executes the reads, the calls to the group's shard and the dead letters that its state
-//! machine asks for, and ends after a minute without fetches, locks and dead letters.
+//! Decides nothing about a record. A task executes the reads, the calls to the group's shard and
+//! the dead letters that its state machine asks for, and ends after a minute without fetches, locks
+//! and dead letters.
 
 mod effects;
 mod handle;

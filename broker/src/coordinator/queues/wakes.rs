@@ -1,7 +1,7 @@
 //! Wakes the leaders of queues that have work without a worker.
 //!
-//! A leader does not know which queues read its partitions, and an idle queue has no timer. The coordinator has the saves, so it
-//! finds that work, also after a restart of the leader.
+//! A leader does not know which queues read its partitions, and an idle queue has no timer. The
+//! coordinator has the saves, so it finds that work, also after a restart of the leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,7 +40,8 @@ pub(in crate::coordinator) async fn wake_leaders(
         stream::iter(queues).for_each_concurrent(CALLS_MAX, move |(group, partitions)| async move {
             let call = ShardCall::Wake { group: group.to_string(), partitions };
             drop(calls.call(leader, call, ROUND_MAX).await);
-            // A call to this broker does not wait, and its wake-up must be taken before the channel is full.
+            // A call to this broker does not wait, and its wake-up must be taken before the channel
+            // is full.
             tokio::task::yield_now().await;
         })
     });

@@ -116,7 +116,8 @@ impl Worker {
         options.tasks.spawn("queue", &options.data, worker.run(messages));
     }
 
-    /// After a violation, the waiting requests fail, and the next request starts a task that opens the saved state.
+    /// After a violation, the waiting requests fail, and the next request starts a task that opens
+    /// the saved state.
     async fn run(mut self, mut inbox: mpsc::Receiver<Message>) {
         let (mut messages, mut done, mut pause) = (Vec::new(), Vec::new(), Duration::ZERO);
         loop {
@@ -271,7 +272,8 @@ impl Worker {
         });
     }
 
-    /// Registers for changes of the queue's partitions. Returns whether they are others than before.
+    /// Registers for changes of the queue's partitions. Returns whether they are others than
+    /// before.
     fn watch(&mut self) -> bool {
         if self.queue.partitions().eq(self.watched.partitions.iter().copied()) {
             return false;

@@ -1,4 +1,5 @@
-//! Runs the calls of the registry on the threads that suit them, and appends their changes one after the other.
+//! Runs the calls of the registry on the threads that suit them, and appends their changes one
+//! after the other.
 
 use std::sync::{Arc, Mutex, Weak};
 
@@ -22,7 +23,8 @@ pub(crate) struct SchemaRegistry {
     led: Mutex<Weak<Led>>,
     /// Held by the one call that parses.
     compiler: Arc<tokio::sync::Mutex<()>>,
-    /// Held by the call whose change is next, so that no stream of other changes keeps outdating its decision.
+    /// Held by the call whose change is next, so that no stream of other changes keeps outdating
+    /// its decision.
     turn: tokio::sync::Mutex<()>,
     reads: ReadPool,
     metrics: Arc<SchemaMetrics>,
@@ -60,7 +62,8 @@ impl SchemaRegistry {
         Self { led, compiler, turn, reads, metrics, clock, tasks, stop }
     }
 
-    /// Handles a call at the leader. The caller has to set a deadline, and may drop the future at any time.
+    /// Handles a call at the leader. The caller has to set a deadline, and may drop the future at
+    /// any time.
     pub(crate) async fn call(
         &self,
         leadership: Leadership,
@@ -84,7 +87,8 @@ impl SchemaRegistry {
                     return Ok(Handled::Appended(AppendedChange { change, led }));
                 }
                 Step::Append(_) | Step::Replay(_) => {
-                    // Later than the end that the step has seen, if other calls had their turn meanwhile.
+                    // Later than the end that the step has seen, if other calls had their turn
+                    // meanwhile.
                     let log_end = led.leadership.partition.reader().log_end();
                     led.until(|registry| (registry.end() >= log_end).then_some(())).await?;
                 }
@@ -92,8 +96,8 @@ impl SchemaRegistry {
         }
     }
 
-    /// Runs the state machine. Takes the snapshot only after the wait for the compiler: each waiting call could otherwise hold
-    /// its own copy of the state.
+    /// Runs the state machine. Takes the snapshot only after the wait for the compiler: each
+    /// waiting call could otherwise hold its own copy of the state.
     pub(crate) async fn step(
         &self,
         call: &Arc<RegistryCall>,
@@ -127,8 +131,8 @@ impl SchemaRegistry {
         self.led(leadership).until(Some).await
     }
 
-    /// Adds the schemas of `stored` with their ids, and waits for their commit. Returns the number of versions that were
-    /// missing. The caller has to set a deadline.
+    /// Adds the schemas of `stored` with their ids, and waits for their commit. Returns the number
+    /// of versions that were missing. The caller has to set a deadline.
     pub(crate) async fn restore(
         &self,
         leadership: Leadership,
@@ -159,7 +163,8 @@ impl SchemaRegistry {
         self.led(leadership);
     }
 
-    /// The number of faults in the registry that this broker leads, or the reason why it cannot be read.
+    /// The number of faults in the registry that this broker leads, or the reason why it cannot be
+    /// read.
     pub(crate) fn standing(&self) -> Option<Result<usize, String>> {
         Some(self.led.locked().upgrade()?.standing())
     }

@@ -28,7 +28,8 @@ pub(crate) struct Leadership {
 #[derive(Debug)]
 pub(super) struct Led {
     pub(super) leadership: Leadership,
-    /// Locked during a replay. Each call works on a snapshot, so a replay copies the state only if it meets a call.
+    /// Locked during a replay. Each call works on a snapshot, so a replay copies the state only if
+    /// it meets a call.
     state: Arc<Mutex<Arc<Registry>>>,
     /// The number of faults after the last replay, or the reason why that has failed.
     standing: std::sync::Mutex<Result<usize, String>>,
@@ -72,8 +73,8 @@ impl Led {
         *self.standing.locked() = standing;
     }
 
-    /// Replays each commit until the leadership ends. An idle registry would otherwise miss the tombstones that a mirror
-    /// receives and compacts.
+    /// Replays each commit until the leadership ends. An idle registry would otherwise miss the
+    /// tombstones that a mirror receives and compacts.
     pub(super) async fn follow(&self) {
         let reader = Reader::new(vec![Arc::clone(&self.leadership.partition)]);
         while self.leadership.check().is_ok() {
@@ -86,7 +87,8 @@ impl Led {
         self.metrics.memory_bytes.set(0);
     }
 
-    /// Waits until `wanted` finds something in a state with all committed records. The caller has to set a deadline.
+    /// Waits until `wanted` finds something in a state with all committed records. The caller has
+    /// to set a deadline.
     pub(super) async fn until<T>(
         &self,
         wanted: impl Fn(Arc<Registry>) -> Option<T>,

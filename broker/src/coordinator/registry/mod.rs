@@ -1,7 +1,8 @@
 //! The driver of the schema registry, on the leader of `_schemas`.
 //!
-//! The state is loaded at the start of a leader epoch, and dropped at its end. So a cluster without `_schemas` spends no
-//! memory on it. Reads run beside each other, and never wait for a parser or a commit.
+//! The state is loaded at the start of a leader epoch, and dropped at its end. So a cluster without
+//! `_schemas` spends no memory on it. Reads run beside each other, and never wait for a parser or a
+//! commit.
 //!
 //! # The path of a registration
 //!

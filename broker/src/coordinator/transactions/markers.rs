@@ -1,8 +1,8 @@
 //! Sends the markers that shards have released, and reports their confirmations to the shards.
 //!
-//! A call carries the markers of one transaction for all participants that one broker leads. Transactions do not share a
-//! call, because a stalled partition would then delay transactions that never wrote to it. Nothing is retried here: a shard
-//! repeats its unconfirmed markers.
+//! A call carries the markers of one transaction for all participants that one broker leads.
+//! Transactions do not share a call, because a stalled partition would then delay transactions that
+//! never wrote to it. Nothing is retried here: a shard repeats its unconfirmed markers.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;

@@ -1,7 +1,9 @@
-//! Finds and aborts orphans: open transactions that no coordinator knows, such as after a shard has lost records.
+//! Finds and aborts orphans: open transactions that no coordinator knows, such as after a shard has
+//! lost records.
 //!
-//! A participant does not know the transactional id, so it asks all shards. It notes the transaction before it asks, and
-//! aborts only that same transaction: a later transaction may have been enlisted after the answers.
+//! A participant does not know the transactional id, so it asks all shards. It notes the
+//! transaction before it asks, and aborts only that same transaction: a later transaction may have
+//! been enlisted after the answers.
 //!
 //! The suspects were open during a whole `transactions.orphan_check_interval_ms`. Each shard writes
 //! a record before it answers, which a deposed leader cannot commit. Kafka's `WriteTxnMarkers` runs
@@ -72,7 +74,8 @@ impl Orphans {
         }
     }
 
-    /// Checks the open transaction of one producer at one participant now. Returns whether it was aborted as an orphan.
+    /// Checks the open transaction of one producer at one participant now. Returns whether it was
+    /// aborted as an orphan.
     pub(in crate::coordinator) async fn check(
         &self,
         participant: TopicPartition,
@@ -108,7 +111,8 @@ impl Orphans {
         suspects
     }
 
-    /// The transactions whose offsets have been pending for `age_min`, if `shard` is a shard that is served here.
+    /// The transactions whose offsets have been pending for `age_min`, if `shard` is a shard that
+    /// is served here.
     async fn in_shard(&self, shard: TopicPartition, age_min: Duration) -> Vec<Suspect> {
         let router = &self.calls.router;
         if router.image().topic_named(OFFSETS_TOPIC).is_none_or(|topic| topic.id != shard.topic) {
@@ -132,7 +136,8 @@ impl Orphans {
         Ok(aborted)
     }
 
-    /// For each suspect, whether any shard of the cluster knows it. Fails unless every shard answers.
+    /// For each suspect, whether any shard of the cluster knows it. Fails unless every shard
+    /// answers.
     async fn known(&self, suspects: &[Suspect]) -> Result<Vec<bool>, CoordinatorError> {
         let mut by_leader: BTreeMap<BrokerId, Vec<PartitionIndex>> = BTreeMap::new();
         for entry in &self.calls.router.offsets_topic(ANSWER_MAX).await?.partitions {
@@ -159,7 +164,8 @@ impl Orphans {
             Suspect::Records(at, open) => {
                 let now = options.clock.stamp();
                 let appended = options.table.get(at).and_then(|it| it.abort_orphan(open, now));
-                // A partition that refuses the marker has another leader, or is checked again later.
+                // A partition that refuses the marker has another leader, or is checked again
+                // later.
                 let Ok(Some(accepted)) = appended else { return Ok(false) };
                 Ok(is_committed(accepted.commit, ANSWER_MAX).await)
             }

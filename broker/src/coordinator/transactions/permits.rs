@@ -16,8 +16,8 @@ use crate::coordinator::messages::{ShardCall, ShardReply};
 /// The longest wait for a permit. The later requests of the producer's connection wait, too.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Permits that are awaited at the same time. Further requests wait for them, which leaves room for markers on the
-/// connections to other brokers.
+/// Permits that are awaited at the same time. Further requests wait for them, which leaves room for
+/// markers on the connections to other brokers.
 const AWAITED_MAX: usize = 2_048;
 
 const PAUSES: Pauses = Pauses::from_millis(10, 200);
@@ -52,7 +52,8 @@ impl Permits {
         let call = ShardCall::Permit { id: id.to_owned(), pair, enlists, participants };
         let (mut last_error, mut failures) = (None, 0);
         let _slot = timeout_at(deadline, self.awaited.acquire()).await;
-        // Each attempt ends by its own deadline. Only a call that times out replaces a connection that has gone silent.
+        // Each attempt ends by its own deadline. Only a call that times out replaces a connection
+        // that has gone silent.
         while Instant::now() < deadline {
             let within = deadline.duration_since(Instant::now());
             match self.calls.call_shard_of(id, call.clone(), within).await {

@@ -1,4 +1,5 @@
-//! The first request of most clients: which APIs this broker serves, in which versions, and the features of its cluster.
+//! The first request of most clients: which APIs this broker serves, in which versions, and the
+//! features of its cluster.
 //!
 //! `CreateTopics` 1 is served but not advertised, for Faust with aiokafka 0.12. A later version of
 //! `ApiVersions`, such as the 5 of franz-go 1.22, gets error 35 with the versions of that API only.
@@ -59,8 +60,8 @@ fn versions(api: ApiKey) -> ApiVersion {
     }
 }
 
-/// Whether a text has the form of a software's name or version: letters, digits, dots and hyphens, the last two not at an
-/// end.
+/// Whether a text has the form of a software's name or version: letters, digits, dots and hyphens,
+/// the last two not at an end.
 fn is_name(text: &str) -> bool {
     let is_inner = |c: u8| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'.');
     let is_end = |c: Option<&u8>| c.is_some_and(u8::is_ascii_alphanumeric);

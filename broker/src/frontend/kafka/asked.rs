@@ -62,14 +62,15 @@ impl RequestedPartitions {
         }
     }
 
-    /// Refuses partitions of internal topics. Their records have a format of their own, which tools that parse Kafka's would
-    /// misread.
+    /// Refuses partitions of internal topics. Their records have a format of their own, which tools
+    /// that parse Kafka's would misread.
     pub(super) fn hiding_internal_topics(self) -> Self {
         Self { hides_internal: true, ..self }
     }
 
-    /// Adds a topic, and returns the id for the request to `api`. An unknown or refused topic has none, so its partitions have
-    /// no effect there. A forbidden name is refused here, because `api` gets only ids and cannot check a name without one.
+    /// Adds a topic, and returns the id for the request to `api`. An unknown or refused topic has
+    /// none, so its partitions have no effect there. A forbidden name is refused here, because
+    /// `api` gets only ids and cannot check a name without one.
     pub(super) fn topic(&mut self, view: &View, name: String, id: TopicId) -> TopicId {
         let found = if id == TopicId::NONE {
             view.topic_named(self.operation, &name)
@@ -101,8 +102,8 @@ impl RequestedPartitions {
         at
     }
 
-    /// Makes the entries of the response from one result for each partition. If the request failed as a whole, each entry has
-    /// that error.
+    /// Makes the entries of the response from one result for each partition. If the request failed
+    /// as a whole, each entry has that error.
     pub(super) fn respond<T, P, E>(
         self,
         results: Results<T>,
@@ -119,7 +120,8 @@ impl RequestedPartitions {
         let mut error_codes = Vec::new();
         let respond = |asked: AskedTopic| {
             let partitions = results.by_ref().take(asked.partition_count).map(|(at, result)| {
-                // As in Kafka, a missing right on the transactional id comes before those on topics.
+                // As in Kafka, a missing right on the transactional id comes before those on
+                // topics.
                 let is_denied = matches!(result, Err(Failure { hint: Hint::Denied(_), .. }));
                 let refusal = asked.refusal.clone().filter(|_| !has_failed && !is_denied);
                 let result = refusal

@@ -8,8 +8,9 @@ use crate::api::{Hint, Operation, Resource, View};
 use crate::cluster::{Broker, Endpoint};
 use crate::partition::ReadFrom;
 
-/// The value of a field with authorized operations, which clients may ask for: a bit for each operation that the caller may
-/// carry out. As in Kafka, a caller that may not describe the cluster is told of none on it.
+/// The value of a field with authorized operations, which clients may ask for: a bit for each
+/// operation that the caller may carry out. As in Kafka, a caller that may not describe the cluster
+/// is told of none on it.
 pub(super) fn operations(is_wanted: bool, view: &View, resource: Resource<'_>) -> i32 {
     if !is_wanted {
         return i32::MIN;
@@ -33,7 +34,8 @@ pub(super) fn brokers<'a>(
     listed.filter_map(move |broker| Some((&**broker, broker.endpoint(listener)?)))
 }
 
-/// The broker for requests that change topics: the controller, or while it is away any other, which passes them on later.
+/// The broker for requests that change topics: the controller, or while it is away any other, which
+/// passes them on later.
 pub(super) fn controller(view: &View, listener: &str) -> BrokerId {
     let listed = brokers(view, listener).map(|(broker, _)| broker.id);
     listed.min_by_key(|broker| *broker != view.controller()).unwrap_or(BrokerId::NONE)
@@ -49,7 +51,8 @@ pub(super) const fn isolation(level: i8) -> Isolation {
     if level == 1 { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
 }
 
-/// The id as text, in Kafka's form: the 16 bytes in base64, with the characters for URLs and without padding.
+/// The id as text, in Kafka's form: the 16 bytes in base64, with the characters for URLs and
+/// without padding.
 pub(super) fn cluster_id(id: ClusterId) -> String {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let number = u128::from_be_bytes(*id.as_bytes());

@@ -59,8 +59,9 @@ impl Codec {
         self.fetch_session.locked().refuse();
     }
 
-    /// Decodes a request with at most `elements_max` elements in all its lists. The connection of an invalid one has to be
-    /// closed, because responses have no place for an error that concerns the whole request.
+    /// Decodes a request with at most `elements_max` elements in all its lists. The connection of
+    /// an invalid one has to be closed, because responses have no place for an error that concerns
+    /// the whole request.
     pub(in crate::frontend) fn decode(
         &mut self,
         frame: Bytes,
@@ -109,8 +110,8 @@ impl Drop for Codec {
     }
 }
 
-/// Tools such as `MirrorMaker` name every setting of every topic in one request. It may have five times as many elements as
-/// other requests, if it is as long as so many names of settings.
+/// Tools such as `MirrorMaker` name every setting of every topic in one request. It may have five
+/// times as many elements as other requests, if it is as long as so many names of settings.
 fn elements_allowed(api: Option<ApiKey>, frame_bytes: usize, elements_max: usize) -> usize {
     const SETTING_BYTES_MIN: usize = 12;
     match api {

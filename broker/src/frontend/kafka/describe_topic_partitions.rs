@@ -1,4 +1,5 @@
-//! Describes topics like `metadata`, but in pages, and with the replicas that may lead although they are not in sync.
+//! Describes topics like `metadata`, but in pages, and with the replicas that may lead although
+//! they are not in sync.
 
 use std::sync::Arc;
 
@@ -119,7 +120,8 @@ fn describe_missing(view: &View, missing: &Missing) -> DescribedTopic {
     }
 }
 
-/// Only topics have a place for the error. A request for all topics gets it in a topic without a name.
+/// Only topics have a place for the error. A request for all topics gets it in a topic without a
+/// name.
 fn refuse(names: Vec<String>, failure: &Failure) -> Reply<DescribeTopicPartitionsResponse> {
     let error_code = kafka_error(ApiKey::DescribeTopicPartitions, failure);
     let unnamed = names.is_empty().then_some(None);

@@ -1,6 +1,7 @@
 //! The only table from Thalweg's error codes to Kafka's.
 //!
-//! Clients treat a code differently in each API: one that the Java consumer does not expect in a fetch response makes it throw.
+//! Clients treat a code differently in each API: one that the Java consumer does not expect in a
+//! fetch response makes it throw.
 
 mod transactions;
 
@@ -41,12 +42,13 @@ pub(super) fn kafka_error(api: ApiKey, failure: &Failure) -> kafka::ErrorCode {
     }
 }
 
-/// The code of a partition in a response to a share consumer. `api` is `Fetch` for its records, because Java throws on the
-/// same codes as there, and `ShareAcknowledge` for its acknowledgements.
+/// The code of a partition in a response to a share consumer. `api` is `Fetch` for its records,
+/// because Java throws on the same codes as there, and `ShareAcknowledge` for its acknowledgements.
 pub(super) fn share_partition_error(api: ApiKey, failure: &Failure) -> kafka::ErrorCode {
     match failure.code {
         ErrorCode::UnknownTopic => kafka::ErrorCode::UNKNOWN_TOPIC_ID,
-        // The request names no leader epoch: this broker is about to begin or to end its leadership.
+        // The request names no leader epoch: this broker is about to begin or to end its
+        // leadership.
         ErrorCode::FencedLeaderEpoch
         | ErrorCode::UnknownLeaderEpoch
         | ErrorCode::LeaderNotAvailable => kafka::ErrorCode::NOT_LEADER_OR_FOLLOWER,
@@ -107,7 +109,8 @@ fn from_code(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
     special.unwrap_or_else(|| general(code))
 }
 
-/// Replaces a code that is newer than this version of `api`. Clients give up on a code that they do not know.
+/// Replaces a code that is newer than this version of `api`. Clients give up on a code that they do
+/// not know.
 pub(super) fn known_in(api: ApiKey, version: i16, code: kafka::ErrorCode) -> kafka::ErrorCode {
     match (api, version, code) {
         (ApiKey::Produce, ..4, kafka::ErrorCode::KAFKA_STORAGE_ERROR)
@@ -153,7 +156,8 @@ fn in_produce(code: ErrorCode) -> Option<kafka::ErrorCode> {
         | ErrorCode::TooManyProducers
         | ErrorCode::CoordinatorNotAvailable
         | ErrorCode::ConcurrentTransactions => kafka::ErrorCode::NOT_ENOUGH_REPLICAS,
-        // The coordinator has refused the first batch of a transaction. Producers ask it whether they can go on.
+        // The coordinator has refused the first batch of a transaction. Producers ask it whether
+        // they can go on.
         ErrorCode::ProducerFenced => kafka::ErrorCode::INVALID_PRODUCER_EPOCH,
         // Clients repeat the batch after those before it.
         ErrorCode::UnknownProducer => kafka::ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
@@ -202,14 +206,15 @@ fn in_offsets(code: ErrorCode) -> Option<kafka::ErrorCode> {
 }
 
 fn in_producer_ids(code: ErrorCode) -> Option<kafka::ErrorCode> {
-    // Clients ask again. After other codes that allow this, they first look for a coordinator, which only transactions have.
-    // sarama stops after CONCURRENT_TRANSACTIONS.
+    // Clients ask again. After other codes that allow this, they first look for a coordinator,
+    // which only transactions have. sarama stops after CONCURRENT_TRANSACTIONS.
     let asks_again = code.is_retriable() && code != ErrorCode::NotCoordinator;
     asks_again.then_some(kafka::ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
 }
 
 fn in_metadata(code: ErrorCode) -> Option<kafka::ErrorCode> {
-    // A missing topic could not be created in time. Some clients, such as sarama, ask again only after this code.
+    // A missing topic could not be created in time. Some clients, such as sarama, ask again only
+    // after this code.
     let is_brief = matches!(
         code,
         ErrorCode::TimedOut
@@ -228,7 +233,8 @@ fn in_groups(api: ApiKey, code: ErrorCode) -> Option<kafka::ErrorCode> {
         ErrorCode::GroupKind if api == ApiKey::JoinGroup => {
             kafka::ErrorCode::INCONSISTENT_GROUP_PROTOCOL
         }
-        // Members of the other kind have taken over the group. Otherwise the Java client would go on reading.
+        // Members of the other kind have taken over the group. Otherwise the Java client would go
+        // on reading.
         ErrorCode::GroupKind if is_from_member(api) => kafka::ErrorCode::UNKNOWN_MEMBER_ID,
         // The Java consumer stops if it gets another code here.
         ErrorCode::CoordinatorLoading if api == ApiKey::SyncGroup => {
@@ -253,7 +259,8 @@ fn in_groups(api: ApiKey, code: ErrorCode) -> Option<kafka::ErrorCode> {
         ErrorCode::UnstableOffsets if api == ApiKey::OffsetFetch => {
             kafka::ErrorCode::UNSTABLE_OFFSET_COMMIT
         }
-        // Before release 3.9, the Java consumer stops if it gets COORDINATOR_NOT_AVAILABLE for its offsets.
+        // Before release 3.9, the Java consumer stops if it gets COORDINATOR_NOT_AVAILABLE for its
+        // offsets.
         _ if is_away(code) && api == ApiKey::OffsetFetch => kafka::ErrorCode::NOT_COORDINATOR,
         _ if is_away(code) => kafka::ErrorCode::COORDINATOR_NOT_AVAILABLE,
         _ => return None,

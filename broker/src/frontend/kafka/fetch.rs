@@ -205,7 +205,8 @@ mod tests {
     use crate::frontend::Work;
     use crate::frontend::kafka::share_sessions::SessionHolder;
 
-    /// The response to a fetch from partitions 0 and 1, as the client decodes it, if the handler returns `result`.
+    /// The response to a fetch from partitions 0 and 1, as the client decodes it, if the handler
+    /// returns `result`.
     fn respond(version: i16, result: Result<Response, Failure>) -> FetchResponse {
         let partition =
             |index| FetchPartition { partition: PartitionIndex::new(index), ..Default::default() };

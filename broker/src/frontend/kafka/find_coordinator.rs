@@ -51,8 +51,9 @@ impl Translate for FindCoordinatorRequest {
 }
 
 fn error_code(failure: &Failure, may_be_librdkafka: bool) -> kafka::ErrorCode {
-    // If the cluster is not ready for transactions, librdkafka gives up and shows the message only after an authorization
-    // error. Newer versions come from clients that show it only after other errors.
+    // If the cluster is not ready for transactions, librdkafka gives up and shows the message only
+    // after an authorization error. Newer versions come from clients that show it only after other
+    // errors.
     if may_be_librdkafka
         && matches!(failure.code, ErrorCode::UnsupportedVersion | ErrorCode::InvalidConfig)
     {

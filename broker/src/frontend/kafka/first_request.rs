@@ -1,5 +1,5 @@
-//! The check of a connection's first bytes. Kafka's protocol has no handshake: the first frame is a request, of any kind and
-//! size.
+//! The check of a connection's first bytes. Kafka's protocol has no handshake: the first frame is a
+//! request, of any kind and size.
 
 use bytes::Bytes;
 use thalweg_protocol::codec::DecodeError;
@@ -10,8 +10,9 @@ use super::api_versions::is_unknown_version;
 use super::decode::translator_for;
 use super::old_produce::is_old_produce;
 
-/// The client id in the header of a connection's first request, or `None` if more bytes are needed. Fails if the header is
-/// invalid or too long: only a client with a valid one may use more memory than before a handshake.
+/// The client id in the header of a connection's first request, or `None` if more bytes are needed.
+/// Fails if the header is invalid or too long: only a client with a valid one may use more memory
+/// than before a handshake.
 pub(crate) fn first_client_id(received: &[u8]) -> Result<Option<String>, String> {
     let Some((length, rest)) = received.split_first_chunk::<LENGTH_BYTES>() else {
         return Ok(None);

@@ -1,4 +1,5 @@
-//! Lists the topics, the brokers and the groups whose settings `DescribeConfigs` shows. No other resource has settings of its own.
+//! Lists the topics, the brokers and the groups whose settings `DescribeConfigs` shows. No other
+//! resource has settings of its own.
 
 use std::sync::Arc;
 
@@ -18,7 +19,8 @@ const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 const GROUP: i8 = 32;
 
-/// All types on the wire. The others are loggers of brokers, and subscriptions to metrics of clients.
+/// All types on the wire. The others are loggers of brokers, and subscriptions to metrics of
+/// clients.
 const TYPES: [i8; 5] = [TOPIC, BROKER, 8, 16, GROUP];
 
 /// From this version on, a request can ask for more than subscriptions to metrics of clients.

@@ -27,7 +27,8 @@ use crate::api::{Failure, Operation};
 use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::OffsetQuery;
 
-/// The time for a new leader to learn the high watermark. Later responses of the connection wait, too, and clients ask again.
+/// The time for a new leader to learn the high watermark. Later responses of the connection wait,
+/// too, and clients ask again.
 const WAIT_MS_MAX: i32 = 1_000;
 
 impl Translate for ListOffsetsRequest {

@@ -117,7 +117,8 @@ pub(super) fn describe_for_client(
     topic: &Topic,
     partition: &Partition,
 ) -> PartitionMetadata {
-    // Kafka's clients would come back to this broker. Our own client asks the next broker by itself.
+    // Kafka's clients would come back to this broker. Our own client asks the next broker by
+    // itself.
     if doubted.is_disclaimed(TopicPartition::new(topic.id, partition.index)) {
         let leaderless = Partition { leader: BrokerId::NONE, ..partition.clone() };
         return describe_partition(view, listener, &leaderless);
@@ -145,7 +146,8 @@ fn describe_partition(view: &View, listener: &str, partition: &Partition) -> Par
         error_code,
         partition_index: partition.index,
         leader_id,
-        // Also without a leader: after -1, the Java client would accept an old leader from a broker that lags.
+        // Also without a leader: after -1, the Java client would accept an old leader from a broker
+        // that lags.
         leader_epoch: partition.leader_epoch,
         replica_nodes: partition.brokers().collect(),
         isr_nodes: partition.isr.clone(),
@@ -171,7 +173,8 @@ pub(super) fn code_of_missing(Missing { name, id, failure }: &Missing) -> kafka:
     }
 }
 
-/// The response to a request for too many topics. Only its newest version has a place for the error.
+/// The response to a request for too many topics. Only its newest version has a place for the
+/// error.
 fn refuse(failure: &Failure, view: &View, listener: &str) -> Reply<MetadataResponse> {
     tracing::warn!(%failure, "cannot describe topics for a Kafka client");
     let error_code = kafka_error(ApiKey::Metadata, failure);

@@ -1,17 +1,19 @@
 //! Kafka's protocol: converts between `thalweg_protocol::kafka` and `api`.
 //!
-//! Kafka's responses repeat what was asked: the topics and partitions, and the error in every entry. So one function for each
-//! API turns its message into a request for `api`, and into a closure that makes the response from the result.
+//! Kafka's responses repeat what was asked: the topics and partitions, and the error in every
+//! entry. So one function for each API turns its message into a request for `api`, and into a
+//! closure that makes the response from the result.
 //!
 //! Each message implements [`Translate`](request::Translate):
 //!
-//! - `context.begin` takes the request for `api` and the closure. Use `context.respond` if no handler is needed, such as for a
-//!   feature that the broker lacks.
-//! - `within` passes the timeout of the message on. `exclusive` keeps the next request of the connection waiting; use it if the
-//!   request changes topics or settings.
+//! - `context.begin` takes the request for `api` and the closure. Use `context.respond` if no
+//!   handler is needed, such as for a feature that the broker lacks.
+//! - `within` passes the timeout of the message on. `exclusive` keeps the next request of the
+//!   connection waiting; use it if the request changes topics or settings.
 //! - Error codes come from [`kafka_error`](error::kafka_error), the only table of them.
 //!
-//! Advertise the versions with topic ids for all APIs or for none: clients that know an id use it everywhere.
+//! Advertise the versions with topic ids for all APIs or for none: clients that know an id use it
+//! everywhere.
 //!
 //! Logins differ from those of Kafka in these cases:
 //!

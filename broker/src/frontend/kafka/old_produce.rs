@@ -1,7 +1,8 @@
-//! Produce requests of versions 0 to 2, which hold records in formats that no broker stores any more.
+//! Produce requests of versions 0 to 2, which hold records in formats that no broker stores any
+//! more.
 //!
-//! `ApiVersions` lists these versions, because old releases of librdkafka do not compress otherwise. So clients expect a
-//! response.
+//! `ApiVersions` lists these versions, because old releases of librdkafka do not compress
+//! otherwise. So clients expect a response.
 
 use thalweg_protocol::ErrorCode::UnsupportedVersion;
 use thalweg_protocol::Offset;

@@ -31,7 +31,8 @@ impl Translate for ProduceRequest {
         let mut asked =
             RequestedPartitions::new(context, Operation::Write).hiding_internal_topics();
         let mut items = Vec::new();
-        // The places of partitions with no batch, several, or a transactional one without a transactional id.
+        // The places of partitions with no batch, several, or a transactional one without a
+        // transactional id.
         let mut unusable = Vec::new();
         let mut has_transactional_batch = false;
         for topic in self.topic_data {

@@ -29,7 +29,8 @@ pub(super) struct RequestContext<'a, R> {
     pub(super) correlation_id: i32,
     /// The cluster when the message arrived, as the client may see it.
     pub(super) view: View,
-    /// The listener through which the client has connected. Responses contain the addresses of this listener.
+    /// The listener through which the client has connected. Responses contain the addresses of this
+    /// listener.
     pub(super) listener: &'a Arc<str>,
     /// The fetch session of the connection.
     pub(super) fetch_session: &'a Arc<Mutex<FetchSession>>,
@@ -81,7 +82,8 @@ impl<R: Request> RequestContext<'_, R> {
         incoming(R::API, version, Work::Begin(Exchange::new(call, encode), None))
     }
 
-    /// Responds without a handler, and so without a rule. The response must have no effect, and show no more than the view.
+    /// Responds without a handler, and so without a rule. The response must have no effect, and
+    /// show no more than the view.
     pub(super) fn respond(&self, reply: Reply<R::Response>) -> IncomingRequest {
         let response = encode::<R>(self.version, self.correlation_id, 0, reply);
         incoming(R::API, self.version, Work::Respond(response))

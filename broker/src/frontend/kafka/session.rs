@@ -1,4 +1,5 @@
-//! Fetch sessions: the broker remembers which partitions a client reads, so that requests and responses contain only changes.
+//! Fetch sessions: the broker remembers which partitions a client reads, so that requests and
+//! responses contain only changes.
 //!
 //! Pure. Each connection has at most one session, so no client can end that of another.
 //! The connection charges the [size](FetchSession::size) of its session, and closes a session that
@@ -97,8 +98,8 @@ pub(super) struct SessionRequest {
 }
 
 impl FetchSession {
-    /// Begins a request. With a session, its topics become all that the client reads. `new_id` is the id of a session that
-    /// begins now.
+    /// Begins a request. With a session, its topics become all that the client reads. `new_id` is
+    /// the id of a session that begins now.
     pub(super) fn begin(
         &mut self,
         request: &mut FetchRequest,
@@ -236,7 +237,8 @@ impl FetchSession {
 
     /// Removes what the client knows already from the response to `request`.
     pub(super) fn finish(&mut self, request: SessionRequest, topics: &mut Vec<FetchedTopic>) {
-        // If another request has begun meanwhile, the positions are no longer those of this response.
+        // If another request has begun meanwhile, the positions are no longer those of this
+        // response.
         if self.id == 0 || request.number != self.requests {
             return;
         }

@@ -1,6 +1,8 @@
-//! The sessions of share consumers: the partitions from which each member fetches, and the epoch of its next request.
+//! The sessions of share consumers: the partitions from which each member fetches, and the epoch of
+//! its next request.
 //!
-//! A broker has one table for all connections, because franz-go acknowledges on a second connection.
+//! A broker has one table for all connections, because franz-go acknowledges on a second
+//! connection.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -62,7 +64,8 @@ impl SessionHolder {
         Self { all, number, has_opened: AtomicBool::new(false) }
     }
 
-    /// Opens, continues or closes a session, and returns its partitions. Opening replaces the member's session.
+    /// Opens, continues or closes a session, and returns its partitions. Opening replaces the
+    /// member's session.
     pub(super) fn advance(
         &self,
         key: SessionKey,
@@ -118,7 +121,8 @@ impl SessionHolder {
         Ok(partitions)
     }
 
-    /// Ends the sessions that this connection has opened, and that no other connection has replaced.
+    /// Ends the sessions that this connection has opened, and that no other connection has
+    /// replaced.
     pub(super) fn end(&self) -> Vec<SessionKey> {
         if !self.has_opened.load(Ordering::Relaxed) {
             return Vec::new();

@@ -9,11 +9,12 @@ use thalweg_storage::LogSlice;
 
 use crate::api::Failure;
 
-/// The most bytes of one partition that are copied, unless its first batch is larger. The reader fetches the rest next.
+/// The most bytes of one partition that are copied, unless its first batch is larger. The reader
+/// fetches the rest next.
 const COPIED_BYTES_MAX: usize = 1024 * 1024;
 
-/// A copy of the first batches, in which empty batches replace markers and aborted batches. Every reader skips empty batches,
-/// because compaction leaves them, too.
+/// A copy of the first batches, in which empty batches replace markers and aborted batches. Every
+/// reader skips empty batches, because compaction leaves them, too.
 pub(super) fn without_aborted(
     records: &LogSlice,
     aborted: &[AbortedTransaction],

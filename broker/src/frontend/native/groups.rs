@@ -107,7 +107,8 @@ impl Translate for native::FetchOffsetsRequest {
 /// The committed offset of one partition.
 type FetchedOffset = (TopicPartition, Result<CommittedOffset, Failure>);
 
-/// Clients of version 0 would give up on `UnstableOffsets`, which they do not know. They ask a loading coordinator again.
+/// Clients of version 0 would give up on `UnstableOffsets`, which they do not know. They ask a
+/// loading coordinator again.
 fn with_known_codes(mut items: Vec<FetchedOffset>, version: u16) -> Vec<FetchedOffset> {
     for failure in items.iter_mut().filter_map(|(_, result)| result.as_mut().err()) {
         if version == 0 && failure.code == ErrorCode::UnstableOffsets {

@@ -1,4 +1,5 @@
-//! Questions to a broker about the ends of the logs that it leads, in the request that clients use for them.
+//! Questions to a broker about the ends of the logs that it leads, in the request that clients use
+//! for them.
 
 use thalweg_protocol::native::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic, ListedTopic,

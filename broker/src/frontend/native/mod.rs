@@ -1,7 +1,7 @@
 //! The native protocol: converts between `thalweg_protocol::native` and `api`.
 //!
-//! Each message implements [`Translate`](request::Translate) in the file of its family, beside the function that makes its
-//! response.
+//! Each message implements [`Translate`](request::Translate) in the file of its family, beside the
+//! function that makes its response.
 
 mod aborted;
 mod access;

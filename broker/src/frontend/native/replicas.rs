@@ -1,5 +1,5 @@
-//! Converts replica fetches, reads and synced ends between `native` and `replication`. Followers and leaders need both
-//! directions.
+//! Converts replica fetches, reads and synced ends between `native` and `replication`. Followers
+//! and leaders need both directions.
 
 mod answers;
 

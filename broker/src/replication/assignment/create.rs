@@ -1,11 +1,12 @@
 //! Creates new replicas: chooses their directories and creates their folders.
 //!
-//! All folders of one job are created and synced, several concurrently. One request commits their directories, and
-//! nothing is appended to the replicas before an image contains them.
+//! All folders of one job are created and synced, several concurrently. One request commits their
+//! directories, and nothing is appended to the replicas before an image contains them.
 //!
-//! A single broker has the only copy of each partition. If its metadata was restored from an older copy, and a partition
-//! is added again, it therefore gets the folder that was set aside. In a cluster another replica may have other records
-//! under the same leader epochs, so the folder stays aside.
+//! A single broker has the only copy of each partition. If its metadata was restored from an older
+//! copy, and a partition is added again, it therefore gets the folder that was set aside. In a
+//! cluster another replica may have other records under the same leader epochs, so the folder stays
+//! aside.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -38,8 +39,8 @@ impl Assignment {
         }
     }
 
-    /// The request to raise the leader epochs of created replicas above those in their logs. Only metadata that was
-    /// restored from an older copy can have lower epochs than a log.
+    /// The request to raise the leader epochs of created replicas above those in their logs. Only
+    /// metadata that was restored from an older copy can have lower epochs than a log.
     pub(super) fn to_report(&self, image: &Image) -> Option<ControllerRequest> {
         let (broker, broker_epoch) = (self.options.broker, self.options.epoch);
         // A fenced broker reports all of its logs before it is unfenced.
@@ -132,10 +133,11 @@ impl Folders {
     ) -> Result<Option<Log>, LogError> {
         let dir = directory.dir();
         let at = wanted.at;
-        // A crash between creating the folder and committing it leaves an empty log, which is used. A log with records
-        // was moved away while this broker was offline, or is damaged: the controller has ordered a new one. The
-        // exception is a cluster that was recovered from a copy of its metadata without the commit: these records are
-        // then compared with those of the other replicas.
+        // A crash between creating the folder and committing it leaves an empty log, which is used.
+        // A log with records was moved away while this broker was offline, or is damaged: the
+        // controller has ordered a new one. The exception is a cluster that was recovered from a
+        // copy of its metadata without the commit: these records are then compared with those of
+        // the other replicas.
         let is_compared = wanted.entry.unclean.contains(&self.options.broker);
         let keeps_records = is_compared || wanted.is_only_copy;
         if wanted.is_only_copy {
@@ -156,8 +158,8 @@ impl Folders {
                     drop(opened);
                     set_aside(dir, at);
                     if dir.fs().exists(&dir.folder(at)) {
-                        // An earlier folder was already set aside. Delete this one, as if the order had arrived while
-                        // the broker was running.
+                        // An earlier folder was already set aside. Delete this one, as if the order
+                        // had arrived while the broker was running.
                         let deleted = dir.delete_folder(at)?;
                         deleted.map_or(Ok(()), |folder| dir.remove_folder(&folder))?;
                     }
@@ -198,8 +200,9 @@ struct Load {
     partitions: usize,
 }
 
-/// Chooses the directory in which a previous start created the folder before a crash or set it aside, or else the one with
-/// the fewest partitions. A replica that a move copies may be large, so it goes to the most free space, as the balancer expects.
+/// Chooses the directory in which a previous start created the folder before a crash or set it
+/// aside, or else the one with the fewest partitions. A replica that a move copies may be large, so
+/// it goes to the most free space, as the balancer expects.
 fn choose_directory<'a>(
     loads: &'a mut [Load],
     wanted: &Wanted,

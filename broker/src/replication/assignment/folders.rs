@@ -1,8 +1,9 @@
 //! Keeps track of the folders: removes those of deleted topics, and sets unknown ones aside.
 //!
-//! A folder may be unknown because the image comes from an older copy of the metadata. Unless the image knows that the
-//! topic was deleted, the folder therefore keeps its files under the name `….stray`, and is restored when a later image
-//! knows it. `moved.rs` deletes it if the replica turns out to have been moved away.
+//! A folder may be unknown because the image comes from an older copy of the metadata. Unless the
+//! image knows that the topic was deleted, the folder therefore keeps its files under the name
+//! `….stray`, and is restored when a later image knows it. `moved.rs` deletes it if the replica
+//! turns out to have been moved away.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -93,7 +94,8 @@ impl Folders {
         self.held.get(&dir.directory_id()).map_or(0, BTreeSet::len)
     }
 
-    /// Sets aside unknown folders, and collects folders whose removal was interrupted by a shutdown.
+    /// Sets aside unknown folders, and collects folders whose removal was interrupted by a
+    /// shutdown.
     pub(super) fn compare(&mut self, image: &Image) {
         let me = self.options.broker;
         let table = Arc::clone(&self.options.table);
@@ -134,7 +136,8 @@ impl Folders {
         self.remove(&unneeded, image);
     }
 
-    /// Whether this broker has the replica, and has not rebuilt it in another directory while this one was offline.
+    /// Whether this broker has the replica, and has not rebuilt it in another directory while this
+    /// one was offline.
     fn belongs_in(&self, dir: &Arc<LogDir>, at: TopicPartition, image: &Image) -> bool {
         let replica = image.partition(at).and_then(|it| it.replica(self.options.broker));
         let Some(replica) = replica else { return false };
@@ -142,8 +145,9 @@ impl Folders {
         committed.is_none_or(|it| Arc::ptr_eq(it, dir) || !it.fs().exists(&it.folder(at)))
     }
 
-    /// Examines the old folders that were set aside for replicas that have just been created or removed: a replica may have moved
-    /// away and back, or may have been rebuilt before it moved away.
+    /// Examines the old folders that were set aside for replicas that have just been created or
+    /// removed: a replica may have moved away and back, or may have been rebuilt before it moved
+    /// away.
     pub(super) fn examine_strays(
         &mut self,
         partitions: impl Iterator<Item = TopicPartition>,
@@ -156,8 +160,8 @@ impl Folders {
         }
     }
 
-    /// Closes replicas and renames their folders. The files are removed later, one folder at a time; readers that pin
-    /// slices of them keep them.
+    /// Closes replicas and renames their folders. The files are removed later, one folder at a
+    /// time; readers that pin slices of them keep them.
     pub(super) fn remove(&mut self, removed: &[Removal], image: &Image) {
         if removed.is_empty() {
             return;
@@ -178,7 +182,8 @@ impl Folders {
                 |deleted: &[(Arc<LogDir>, _)]| deleted.iter().any(|(it, _)| Arc::ptr_eq(it, dir));
             let here = folders.iter().filter(|(_, deleted)| is_here(deleted));
             let here: Vec<_> = here.map(|(removal, _)| removal.at).collect();
-            // Each checkpoint has the rows of all partitions, so it is written once and not for each of thousands.
+            // Each checkpoint has the rows of all partitions, so it is written once and not for
+            // each of thousands.
             if let Err(error) = dir.forget_points(&here) {
                 tracing::warn!(dir = %dir.path().display(), %error, "cannot remove deleted partitions from the checkpoints");
             }
@@ -189,8 +194,8 @@ impl Folders {
         }
     }
 
-    /// Renames the folders of a replica to deleted ones, in all directories: the image with its committed directory may
-    /// never have been applied here.
+    /// Renames the folders of a replica to deleted ones, in all directories: the image with its
+    /// committed directory may never have been applied here.
     fn delete_folders(&self, at: TopicPartition) -> Vec<(Arc<LogDir>, PathBuf)> {
         let mut deleted = Vec::new();
         for directory in self.options.table.directories() {

@@ -1,7 +1,8 @@
 //! Has the replicas of a broker whose disks were all exchanged copied again, without an operator.
 //!
-//! The former disks may only be unmounted. So a replica is given up only while another broker leads its partition, and the
-//! replica is not needed as an eligible one. The only copy of a partition is never given up: it is back when its disk is.
+//! The former disks may only be unmounted. So a replica is given up only while another broker leads
+//! its partition, and the replica is not needed as an eligible one. The only copy of a partition is
+//! never given up: it is back when its disk is.
 
 use thalweg_protocol::{BrokerId, TopicPartition};
 
@@ -22,8 +23,8 @@ impl Assignment {
         }
     }
 
-    /// The request for new replicas instead of those on former disks. It names the leader epochs, so the controller refuses it
-    /// for a partition that has lost its leader since.
+    /// The request for new replicas instead of those on former disks. It names the leader epochs,
+    /// so the controller refuses it for a partition that has lost its leader since.
     pub(super) fn to_copy_again(&self, image: &Image) -> Option<ControllerRequest> {
         let (broker, table) = (self.options.broker, &self.options.table);
         let dispensable = |at: &TopicPartition| {
@@ -36,8 +37,8 @@ impl Assignment {
     }
 }
 
-/// Whether the partition can do without the old log of this broker. An eligible log beside a single in-sync replica may be the
-/// only other copy of acknowledged records.
+/// Whether the partition can do without the old log of this broker. An eligible log beside a single
+/// in-sync replica may be the only other copy of acknowledged records.
 fn is_dispensable(partition: &Partition, me: BrokerId) -> bool {
     partition.leader != BrokerId::NONE
         && !partition.isr.contains(&me)

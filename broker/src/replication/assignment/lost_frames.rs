@@ -11,7 +11,8 @@ use super::Assignment;
 use super::plan::{Local, Wanted};
 use crate::cluster::{DEFAULTS_SINCE, Image};
 
-/// Logs the damaged ranges of a log that was just opened, as far as the journal should have restored them.
+/// Logs the damaged ranges of a log that was just opened, as far as the journal should have
+/// restored them.
 pub(super) fn log_lost_records(wanted: &Wanted, dir: &LogDir, report: &RecoveryReport) {
     let recovery_point = dir.recovery_point(wanted.at).unwrap_or(Offset::ZERO);
     let synced_end = dir.synced_end(wanted.at);

@@ -1,8 +1,8 @@
-//! Partitions of `__consumer_offsets` whose disk, folder or log is lost, and which the operator gives up with
-//! `groups.skip_damage`.
+//! Partitions of `__consumer_offsets` whose disk, folder or log is lost, and which the operator
+//! gives up with `groups.skip_damage`.
 //!
-//! Only the controller may order a new folder. A replica with others is then copied from its leader; a single one begins
-//! empty. An old folder that is still there is set aside.
+//! Only the controller may order a new folder. A replica with others is then copied from its
+//! leader; a single one begins empty. An old folder that is still there is set aside.
 
 use thalweg_protocol::{BrokerId, TopicPartition};
 
@@ -15,7 +15,8 @@ impl Assignment {
     pub(super) fn gives_up(&self, wanted: &Wanted) -> bool {
         let (me, entry) = (self.options.broker, &wanted.entry);
         let mut electable = entry.isr.iter().chain(&entry.eligible);
-        // Without another electable replica, even an outdated log has more records than an empty one.
+        // Without another electable replica, even an outdated log has more records than an empty
+        // one.
         let is_replaceable = entry.is_only_copy(me) || electable.any(|one: &BrokerId| *one != me);
         let is_of_groups = wanted.topic.name.as_str() == OFFSETS_TOPIC;
         self.options.config.groups.skip_damage && is_of_groups && is_replaceable

@@ -1,7 +1,8 @@
 //! Deletes the folders of replicas that were moved away while this broker was down.
 //!
-//! Such a folder is first set aside like any other that the metadata does not know, because the metadata may be an older copy.
-//! It is deleted once an image shows that the other replicas have all its committed records:
+//! Such a folder is first set aside like any other that the metadata does not know, because the
+//! metadata may be an older copy. It is deleted once an image shows that the other replicas have
+//! all its committed records:
 //!
 //! | the partition | the folder |
 //! |---|---|
@@ -12,7 +13,8 @@
 //! | still has a replica here, which was rebuilt | stays for the operator |
 //! | otherwise | is deleted |
 //!
-//! Only one folder of a partition can be set aside. While that folder stays, a later folder keeps its name, unused.
+//! Only one folder of a partition can be set aside. While that folder stays, a later folder keeps
+//! its name, unused.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -33,7 +35,8 @@ pub(super) struct MovedFolders {
 }
 
 impl MovedFolders {
-    /// Examines the stray folder of a partition, if there is any. Call it whenever a folder may have been set aside.
+    /// Examines the stray folder of a partition, if there is any. Call it whenever a folder may
+    /// have been set aside.
     pub(super) fn examine(
         &mut self,
         dir: &Arc<LogDir>,
@@ -72,7 +75,8 @@ impl MovedFolders {
         let Some(key) = self.needless(image) else { return false };
         let Some(((at, _), (dir, _))) = self.waiting.remove_entry(&key) else { return false };
         let reason = "the replica was moved away, and the partition does not need its records";
-        // Only one folder of a partition can be set aside. The replica may have come back and left again.
+        // Only one folder of a partition can be set aside. The replica may have come back and left
+        // again.
         if remove_stray(&dir, at, reason)
             && image.partition(at).is_some_and(|it| it.replica(me).is_none())
         {
@@ -83,7 +87,8 @@ impl MovedFolders {
     }
 }
 
-/// Whether all replicas of the partition have the committed records of a log that ends in an earlier leader epoch.
+/// Whether all replicas of the partition have the committed records of a log that ends in an
+/// earlier leader epoch.
 fn supersedes(partition: &Partition, last_epoch: LeaderEpoch) -> bool {
     if planted(Defect::DeleteMovedFolderEarly) {
         return true;
@@ -93,15 +98,15 @@ fn supersedes(partition: &Partition, last_epoch: LeaderEpoch) -> bool {
         && partition.unclean_epoch <= last_epoch
 }
 
-/// Whether the topic is older than a recovery that the partition has not been through. The lost metadata may have had a
-/// partition with the same number, and the epochs of the two are unrelated.
+/// Whether the topic is older than a recovery that the partition has not been through. The lost
+/// metadata may have had a partition with the same number, and the epochs of the two are unrelated.
 fn is_added_after_recovery(topic: &Topic, partition: &Partition) -> bool {
     let recoveries = |partition: &Partition| partition.leader_epoch.get() / EPOCHS_SKIPPED;
     topic.partitions.first().is_some_and(|first| recoveries(first) > recoveries(partition))
 }
 
-/// The last leader epoch of a stray log; `None` if it cannot be read. After a crash the file may lack the newest epochs, so that
-/// more unclean elections count against the deletion.
+/// The last leader epoch of a stray log; `None` if it cannot be read. After a crash the file may
+/// lack the newest epochs, so that more unclean elections count against the deletion.
 fn last_epoch(dir: &LogDir, at: TopicPartition) -> Option<LeaderEpoch> {
     let file = stray_folder(dir, at).join(EPOCH_FILE);
     let latest = match dir.fs().read_small(&file, EpochTable::FILE_BYTES_MAX) {

@@ -1,5 +1,5 @@
-//! Plans how a new image changes the replicas of one broker. Pure: depends on the old image, the new one and the local
-//! replicas.
+//! Plans how a new image changes the replicas of one broker. Pure: depends on the old image, the
+//! new one and the local replicas.
 //!
 //! | image | absent | created | open | offline |
 //! |---|---|---|---|---|
@@ -88,8 +88,8 @@ pub(in crate::replication) struct Plan {
 }
 
 impl Plan {
-    /// Plans the steps for broker `me` from the image `done` to `image`. `pending` are replicas that could not be
-    /// created yet.
+    /// Plans the steps for broker `me` from the image `done` to `image`. `pending` are replicas
+    /// that could not be created yet.
     pub(super) fn between(
         done: &Image,
         image: &Image,

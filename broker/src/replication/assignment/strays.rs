@@ -1,4 +1,5 @@
-//! Sets the folder of one replica aside as a stray one, removes or restores it, and restores its `partition.metadata`.
+//! Sets the folder of one replica aside as a stray one, removes or restores it, and restores its
+//! `partition.metadata`.
 
 use std::path::PathBuf;
 

@@ -46,7 +46,8 @@ impl World {
         world
     }
 
-    /// A broker that has applied the creation of the topic "events", and the only partition of that topic.
+    /// A broker that has applied the creation of the topic "events", and the only partition of that
+    /// topic.
     fn with_events() -> (Self, TopicPartition) {
         let mut world = Self::new();
         let at = world.create("events");
@@ -260,8 +261,8 @@ fn replica_is_used_once_its_directory_is_committed() {
     assert!(!world.assignment().is_pending());
 }
 
-/// Creates two replicas on a broker with two disks, of which the second has `extra_bytes` more free space. Returns the number of
-/// replicas on the second disk.
+/// Creates two replicas on a broker with two disks, of which the second has `extra_bytes` more free
+/// space. Returns the number of replicas on the second disk.
 fn placed_on_larger_disk(extra_bytes: u64, are_copies: bool) -> usize {
     const BYTES: u64 = (10 << 30) + (100 << 20);
     let second = Arc::new(SimDisk::new(2));
@@ -383,8 +384,8 @@ fn lost_frame_of_an_unopened_log_is_reported_later() {
     assert_eq!(lacking_after_restart(&mut world), []);
 }
 
-/// A replica may be rebuilt several times while its broker is offline. The first folder is then set aside, and later ones are
-/// deleted.
+/// A replica may be rebuilt several times while its broker is offline. The first folder is then set
+/// aside, and later ones are deleted.
 #[test]
 fn ordered_replica_is_created_again() {
     let (mut world, at) = World::with_events();
@@ -400,7 +401,8 @@ fn ordered_replica_is_created_again() {
     }
 }
 
-/// The cluster continues from a copy of its metadata that ends before this replica's directory was committed.
+/// The cluster continues from a copy of its metadata that ends before this replica's directory was
+/// committed.
 #[test]
 fn records_are_kept_when_the_metadata_is_recovered() {
     let (mut world, at) = World::with_events();
@@ -452,7 +454,8 @@ fn deleted_topic_removes_its_folder() {
     assert!(world.folders().is_empty(), "{:?}", world.folders());
 }
 
-/// This broker was offline when the topics were deleted, and had already set the second one's folder aside.
+/// This broker was offline when the topics were deleted, and had already set the second one's
+/// folder aside.
 #[test]
 fn next_start_removes_deleted_topics() {
     let mut world = World::new();
@@ -517,8 +520,8 @@ fn replica_that_moves_away_leaves_no_folder() {
     assert!(world.table().get(at).unwrap().leads_in(LeaderEpoch::FIRST), "it has come back");
 }
 
-/// One image moved the replica away and made its topic `replicated`. The former leader applied the setting first, and
-/// acknowledged unsynced records that the next leader need not have.
+/// One image moved the replica away and made its topic `replicated`. The former leader applied the
+/// setting first, and acknowledged unsynced records that the next leader need not have.
 #[test]
 fn former_leader_commits_nothing_by_new_settings() {
     let (mut world, at) = World::with_events();
@@ -531,7 +534,8 @@ fn former_leader_commits_nothing_by_new_settings() {
     assert_ne!(commit.try_recv().unwrap(), Outcome::Committed);
 }
 
-/// One image makes the topic `synced` and elects this broker, which accepts records before the other settings apply.
+/// One image makes the topic `synced` and elects this broker, which accepts records before the
+/// other settings apply.
 #[test]
 fn new_leader_commits_nothing_by_old_settings() {
     let mut world = World::new();
@@ -593,7 +597,8 @@ fn elections_are_counted_by_kind() {
     }
 }
 
-/// The broker was unfenced after a recovery before this log was open, so that its report lacked the log.
+/// The broker was unfenced after a recovery before this log was open, so that its report lacked the
+/// log.
 #[test]
 fn unclean_replica_is_reported_late() {
     let (mut world, at) = World::with_events();

@@ -11,8 +11,8 @@ use crate::replication::backoff::Backoff;
 use crate::replication::messages::{FetchId, ReplicaAnswer, ReplicaFetched, SyncedEnd};
 
 impl FetchState {
-    /// Handles the response to a fetch: returns the steps for each log, in order. A repeated response, or one to an
-    /// older session, changes nothing.
+    /// Handles the response to a fetch: returns the steps for each log, in order. A repeated
+    /// response, or one to an older session, changes nothing.
     pub fn answered(
         &mut self,
         id: FetchId,
@@ -48,7 +48,8 @@ impl FetchState {
         received: &mut ReceivedBytes,
     ) {
         let Some(followed) = self.partitions.get_mut(&at) else { return };
-        // Since the fetch was sent, an image may have started another epoch, and a later fetch may have contained it.
+        // Since the fetch was sent, an image may have started another epoch, and a later fetch may
+        // have contained it.
         let Some((_, last_sent)) =
             followed.last_sent.filter(|(sequence, _)| *sequence <= id.sequence)
         else {
@@ -136,8 +137,9 @@ impl FetchState {
         }
     }
 
-    /// Records that more of a log was synced. The next fetch informs the leader. If that fetch is not due yet, a
-    /// [report](Self::report) does so first; a report may be lost, or arrive before the fetch that acknowledges the records.
+    /// Records that more of a log was synced. The next fetch informs the leader. If that fetch is
+    /// not due yet, a [report](Self::report) does so first; a report may be lost, or arrive before
+    /// the fetch that acknowledges the records.
     pub fn synced(&mut self, at: TopicPartition, epoch: LeaderEpoch, synced_end: Offset) {
         self.unreported.insert(at, SyncedEnd { leader_epoch: epoch, offset: synced_end });
         let Some(followed) = self.partitions.get_mut(&at) else { return };
@@ -157,8 +159,8 @@ impl FetchState {
         }
     }
 
-    /// Handles a fetch without a response. It may still arrive at the leader, so start a new session, which invalidates
-    /// it.
+    /// Handles a fetch without a response. It may still arrive at the leader, so start a new
+    /// session, which invalidates it.
     pub fn fetch_failed(&mut self, id: FetchId, now: Monotonic) {
         if id.session == self.session {
             self.begin_session();
@@ -168,8 +170,8 @@ impl FetchState {
     }
 }
 
-/// Whether the leader knows the whole position. Ignores the checksum, which is only sent to compare the histories, and the
-/// end of a request for a new copy.
+/// Whether the leader knows the whole position. Ignores the checksum, which is only sent to compare
+/// the histories, and the end of a request for a new copy.
 fn is_known(last_sent: &ReplicaPosition, now: &ReplicaPosition) -> bool {
     let last_checksum = last_sent.last_checksum;
     let is_damaged = last_sent.is_damaged || now.is_damaged;

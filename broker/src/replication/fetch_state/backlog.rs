@@ -1,4 +1,5 @@
-//! The records of one log that the throttle counts: those that were committed when the follower found that it was behind.
+//! The records of one log that the throttle counts: those that were committed when the follower
+//! found that it was behind.
 //!
 //! ```text
 //!     40 41 42 | 43 44 45 46 | 47 48 49 |
@@ -6,8 +7,8 @@
 //!                                the backlog
 //! ```
 //!
-//! Later records are live traffic, which an in-sync replica would have copied without a limit, too. If they counted, a follower
-//! would never catch up with producers that are faster than the limit.
+//! Later records are live traffic, which an in-sync replica would have copied without a limit, too.
+//! If they counted, a follower would never catch up with producers that are faster than the limit.
 
 use std::time::Duration;
 
@@ -15,7 +16,8 @@ use thalweg_protocol::Offset;
 
 use crate::base::Monotonic;
 
-/// A follower that is about to join the ISR falls behind again and again. Only after this time is that a new backlog.
+/// A follower that is about to join the ISR falls behind again and again. Only after this time is
+/// that a new backlog.
 pub(super) const JOINING_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
@@ -28,8 +30,8 @@ pub(super) struct Backlog {
 impl Backlog {
     pub(super) const NONE: Self = Self { end: Offset::ZERO, last_behind: None };
 
-    /// Handles a response whose high watermark is above the follower's log end. `was_behind` tells whether the log end is below
-    /// the previous high watermark, too.
+    /// Handles a response whose high watermark is above the follower's log end. `was_behind` tells
+    /// whether the log end is below the previous high watermark, too.
     pub(super) fn found_behind(
         &mut self,
         high_watermark: Offset,

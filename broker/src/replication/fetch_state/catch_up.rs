@@ -10,8 +10,8 @@
 //! the time that the last part took. A *probe*, a fetch without records, measures the round trip.
 //!
 //! A backlog yields to live traffic. Its parts are smaller, and if the smallest takes many round
-//! trips, the fetches are reserved for live records for as long again. The records after the backlog
-//! do not yield, because the follower has to overtake the producers.
+//! trips, the fetches are reserved for live records for as long again. The records after the
+//! backlog do not yield, because the follower has to overtake the producers.
 //!
 //! The throttle may limit the rate too: see
 //! [`CatchUpRate`](crate::replication::catch_up_rate::CatchUpRate).

@@ -1,4 +1,5 @@
-//! The decisions of a follower that depend on the state of its logs. They read that state, and change no log.
+//! The decisions of a follower that depend on the state of its logs. They read that state, and
+//! change no log.
 
 use std::sync::Arc;
 
@@ -18,8 +19,8 @@ pub enum Setback {
 }
 
 impl FetchState {
-    /// Follows or forgets a partition after its leader, its epoch or the state of its repair has changed. `partition` is `None`
-    /// if it is offline or no longer follows this leader.
+    /// Follows or forgets a partition after its leader, its epoch or the state of its repair has
+    /// changed. `partition` is `None` if it is offline or no longer follows this leader.
     pub fn track(&mut self, at: TopicPartition, partition: Option<&Partition>) {
         let Some(partition) = partition.filter(|it| !it.awaits_repair()) else {
             return self.forget(at);
@@ -32,8 +33,8 @@ impl FetchState {
         self.follow(at, position);
     }
 
-    /// The step to execute for a step of [`FetchState::answered`]: a replica that an unclean election has overruled truncates
-    /// its log instead of halting.
+    /// The step to execute for a step of [`FetchState::answered`]: a replica that an unclean
+    /// election has overruled truncates its log instead of halting.
     pub fn resolve(&mut self, partition: &Arc<Partition>, step: FollowerStep) -> FollowerStep {
         if let FollowerStep::Halt(epoch) = step
             && let Some(divergence) = partition.overruled(epoch)
@@ -79,7 +80,8 @@ impl FetchState {
         Some(Setback::Halted(reason))
     }
 
-    /// Lets the next fetch wait for the sync of a log that has grown to `position`, if its commit needs that sync.
+    /// Lets the next fetch wait for the sync of a log that has grown to `position`, if its commit
+    /// needs that sync.
     pub(super) fn await_sync(
         &mut self,
         at: TopicPartition,

@@ -1,12 +1,14 @@
-//! Delays the next fetch until the records of the last response are synced, so that a commit takes two messages.
+//! Delays the next fetch until the records of the last response are synced, so that a commit takes
+//! two messages.
 //!
 //! ```text
 //!     without the wait:  records -> fetch (log end) -> sync -> report (synced end) -> response to the report
 //!     with the wait:     records -> sync -> fetch (log end and synced end)
 //! ```
 //!
-//! Records that reach the leader meanwhile would have waited for the end of that sync anyway. The wait is left out where it
-//! would cost more: large responses overlap their sync with the next transfer, and `replicated` topics commit without a sync.
+//! Records that reach the leader meanwhile would have waited for the end of that sync anyway. The
+//! wait is left out where it would cost more: large responses overlap their sync with the next
+//! transfer, and `replicated` topics commit without a sync.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,7 +22,8 @@ const WAIT_MAX: Duration = Duration::from_millis(5);
 
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
-/// There is no wait for this time after records of a `replicated` topic, because more of them are likely.
+/// There is no wait for this time after records of a `replicated` topic, because more of them are
+/// likely.
 const SUSPENDED_FOR: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]

@@ -153,7 +153,8 @@ fn catch_up_leaves_half_the_time_to_live_data() {
     for round in 0..8 {
         let fetch = state.next(at(round * 10)).expect("a fetch is due");
         asked_for_old.push(fetch.catch_up_bytes_max > 0);
-        // Partition 0 is far behind, partition 1 keeps up. The leader sends old records only if the fetch allows it.
+        // Partition 0 is far behind, partition 1 keeps up. The leader sends old records only if the
+        // fetch allows it.
         let all = [(1, 0), (0, 10_000)];
         let answer = records(&all[..=usize::from(fetch.catch_up_bytes_max > 0)]);
         for (partition, _) in state.answered(fetch.id(), answer, at(round * 10 + 10)) {

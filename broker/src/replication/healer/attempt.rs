@@ -6,8 +6,9 @@
 //! | one may have them, and cannot tell | stays | readers wait |
 //! | none has them | stays | readers are told where they can continue |
 //!
-//! A leader also hands over if the damaged records are not committed: no follower can copy past them. If the ISR has no other
-//! member, the follower that goes furthest is elected, and the leader then truncates its log to that follower's.
+//! A leader also hands over if the damaged records are not committed: no follower can copy past
+//! them. If the ISR has no other member, the follower that goes furthest is elected, and the leader
+//! then truncates its log to that follower's.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,8 +27,8 @@ use crate::replication::fetcher_options::FetcherOptions;
 use crate::replication::search::{Search, Sources};
 
 /// The first attempts may fail only because the brokers learn of a new leader at different times.
-/// After this many attempts the failure is logged, a leader takes writes again, and a follower joins
-/// the ISR with its damage: writes may need it, and so may other repairs.
+/// After this many attempts the failure is logged, a leader takes writes again, and a follower
+/// joins the ISR with its damage: writes may need it, and so may other repairs.
 pub(super) const PATIENT_ATTEMPTS: u32 = 4;
 
 /// The timeout of an election.
@@ -76,7 +77,8 @@ impl Repairer {
         Some(Sources { at, epoch: entry.leader_epoch, brokers, absent: absent.first().copied() })
     }
 
-    /// The other in-sync replicas. Without any, all other replicas, so that no start rests on this replica alone.
+    /// The other in-sync replicas. Without any, all other replicas, so that no start rests on this
+    /// replica alone.
     fn in_sync_sources(&self, partition: &Partition) -> Option<Sources> {
         let mut sources = self.sources(partition)?;
         let image = self.metadata.image();
@@ -206,8 +208,9 @@ impl Attempt {
         first_failure
     }
 
-    /// Has a leader begin its log at the lowest start of the in-sync replicas. The rest of `gap` is ordinary damage. A
-    /// follower takes the start from its leader. An error says why the decision has to wait.
+    /// Has a leader begin its log at the lowest start of the in-sync replicas. The rest of `gap` is
+    /// ordinary damage. A follower takes the start from its leader. An error says why the decision
+    /// has to wait.
     async fn explain(&self, gap: BadRange) -> Result<(), String> {
         let repairer = &self.repairer;
         let leads = self.partition.leads_in(LeaderEpoch::FIRST);
@@ -238,7 +241,8 @@ impl Attempt {
         matches!(run_blocking(move || partition.decide_epochs()).await, Ok(true))
     }
 
-    /// Has `successor`, or else any in-sync replica, lead instead of this one. Does nothing if that is not possible.
+    /// Has `successor`, or else any in-sync replica, lead instead of this one. Does nothing if that
+    /// is not possible.
     async fn hand_over(&mut self, successor: Option<BrokerId>) {
         let (repairer, partition) = (&self.repairer, &self.partition);
         let mut successors = repairer.successors(partition).into_iter();
@@ -254,7 +258,8 @@ impl Attempt {
 
     /// Has a replica lead that lacks the uncommitted records of `range`, or has them intact.
     ///
-    /// Followers must not mark them as lost and continue: this leader would acknowledge their retries as duplicates.
+    /// Followers must not mark them as lost and continue: this leader would acknowledge their
+    /// retries as duplicates.
     async fn hand_over_uncommitted(&mut self, range: BadRange) {
         let (repairer, partition) = (&self.repairer, &self.partition);
         let stopped = partition.follower_stopped_by(range, repairer.options.clock.now());
@@ -264,7 +269,8 @@ impl Attempt {
         let (from, log_end) = (range.from, partition.reader().log_end());
         tracing::error!(%partition, %broker, %from, %log_end, "no follower can copy past damaged records that were never committed; electing the furthest follower, which drops them and all later records");
         self.attempted.has_handed_over = true;
-        // The follower is outside the ISR, so the controller cannot know that it has all committed records.
+        // The follower is outside the ISR, so the controller cannot know that it has all committed
+        // records.
         repairer.request_election(partition, broker, true).await;
     }
 

@@ -1,4 +1,5 @@
-//! The state of the follower's logs in a session: their positions, and the offsets that were sent to the follower.
+//! The state of the follower's logs in a session: their positions, and the offsets that were sent
+//! to the follower.
 //!
 //! ```text
 //!     named    -> ready : its history matches; there may be records for it
@@ -21,7 +22,8 @@ use crate::partition::{
 };
 use crate::replication::messages::ReplicaAnswer;
 
-/// The time after which the follower is informed that its last records are committed, if no other response does it.
+/// The time after which the follower is informed that its last records are committed, if no other
+/// response does it.
 const OFFSETS_AFTER: Duration = Duration::from_millis(500);
 
 /// The interval in which partitions are notified that their followers wait for records.
@@ -37,7 +39,8 @@ struct Offsets {
 #[derive(Debug)]
 struct FollowerLog {
     position: ReplicaPosition,
-    /// Distinguishes repeated positions, because the follower accepts only the response to the latest position.
+    /// Distinguishes repeated positions, because the follower accepts only the response to the
+    /// latest position.
     position_number: u64,
     /// `None` until the follower was informed that its history matches.
     last_sent: Option<Offsets>,
@@ -64,8 +67,8 @@ impl Candidate {
         self.partition.reader().log_end() > self.position.log_end
     }
 
-    /// Whether the follower must be informed immediately: that its history matches, that it may delete records, or that its
-    /// consumers may read more records.
+    /// Whether the follower must be informed immediately: that its history matches, that it may
+    /// delete records, or that its consumers may read more records.
     pub(super) fn has_offsets(&self) -> bool {
         self.last_sent.is_none_or(|last_sent| {
             self.partition.reader().local_start() > last_sent.log_start
@@ -89,7 +92,8 @@ pub(super) struct FollowerLogs {
     changes: Arc<Changes>,
     logs: HashMap<TopicPartition, FollowerLog>,
     ready: BTreeSet<TopicPartition>,
-    /// Logs that are catching up. Kept apart, because there may be thousands, and live traffic must not check them.
+    /// Logs that are catching up. Kept apart, because there may be thousands, and live traffic must
+    /// not check them.
     behind: BTreeSet<TopicPartition>,
     waits_due: Monotonic,
     /// The number of matching positions that the follower has sent in this session.
@@ -115,8 +119,9 @@ impl FollowerLogs {
         }
     }
 
-    /// Processes the position of a follower's log. Returns a response if the position does not fit the leader's log.
-    /// With `may_start`, this may contain the state with which the log starts over.
+    /// Processes the position of a follower's log. Returns a response if the position does not fit
+    /// the leader's log. With `may_start`, this may contain the state with which the log starts
+    /// over.
     pub(super) fn check_position(
         &mut self,
         at: TopicPartition,
@@ -179,9 +184,9 @@ impl FollowerLogs {
         if let Some(log) = self.logs.get_mut(&at) {
             is_repeated = log.position.log_end == position.log_end;
             if is_repeated && log.is_sent {
-                // The follower did not accept the last records. Fresh records are not verified, so verify the batch now:
-                // if it is damaged, the next read reports it. Ignore errors, because then the batch cannot be read
-                // either.
+                // The follower did not accept the last records. Fresh records are not verified, so
+                // verify the batch now: if it is damaged, the next read reports it. Ignore errors,
+                // because then the batch cannot be read either.
                 drop(partition.reader().check_batch(position.log_end));
             }
             log.position = *position;
@@ -195,8 +200,9 @@ impl FollowerLogs {
         self.schedule_offsets(at, is_repeated, now);
     }
 
-    /// Schedules a response that informs the follower about the commit of its last records, if no other response does
-    /// it earlier. If the follower has repeated its position, it has ignored a response that crossed that fetch.
+    /// Schedules a response that informs the follower about the commit of its last records, if no
+    /// other response does it earlier. If the follower has repeated its position, it has ignored a
+    /// response that crossed that fetch.
     fn schedule_offsets(&mut self, at: TopicPartition, is_repeated: bool, now: Monotonic) {
         let Some(log) = self.logs.get_mut(&at) else { return };
         let knows_all = !is_repeated
@@ -217,7 +223,8 @@ impl FollowerLogs {
         self.logs.get(&at).is_some_and(|log| log.position.leader_epoch == epoch)
     }
 
-    /// The logs for which there may be something to send. Afterwards each must be put back or marked as answered.
+    /// The logs for which there may be something to send. Afterwards each must be put back or
+    /// marked as answered.
     pub(super) fn take_ready(&mut self) -> Vec<Candidate> {
         for at in self.changes.take() {
             if let Some(log) = self.logs.get(&at) {
@@ -250,7 +257,8 @@ impl FollowerLogs {
         Some(Candidate { at, position, position_number, partition, last_sent })
     }
 
-    /// The next log that is catching up, in the order of partitions, so that they become in sync one after the other.
+    /// The next log that is catching up, in the order of partitions, so that they become in sync
+    /// one after the other.
     pub(super) fn take_behind(&mut self) -> Option<Candidate> {
         while let Some(at) = self.behind.pop_first() {
             if let Some(candidate) = self.candidate(at) {
@@ -268,8 +276,8 @@ impl FollowerLogs {
         }
     }
 
-    /// Notifies partitions that the follower is still fetching although some of its logs wait for their turn, so that
-    /// they keep tombstones for it.
+    /// Notifies partitions that the follower is still fetching although some of its logs wait for
+    /// their turn, so that they keep tombstones for it.
     pub(super) fn keep_waiting(&mut self, now: Monotonic) {
         if now < self.waits_due {
             return;
@@ -282,7 +290,8 @@ impl FollowerLogs {
         }
     }
 
-    /// Records what the response contains for this log, unless the follower has sent a position meanwhile.
+    /// Records what the response contains for this log, unless the follower has sent a position
+    /// meanwhile.
     pub(super) fn answered(
         &mut self,
         candidate: &Candidate,
@@ -298,9 +307,9 @@ impl FollowerLogs {
         }
     }
 
-    /// Removes a log that cannot be read from this position. If the follower has sent a position meanwhile, for
-    /// example in a newer epoch, the log remains: the follower ignores the response to the older fetch, and would
-    /// otherwise wait forever.
+    /// Removes a log that cannot be read from this position. If the follower has sent a position
+    /// meanwhile, for example in a newer epoch, the log remains: the follower ignores the response
+    /// to the older fetch, and would otherwise wait forever.
     pub(super) fn failed(&mut self, candidate: &Candidate) {
         let log = self.logs.get(&candidate.at);
         if log.is_some_and(|log| log.position_number == candidate.position_number) {
@@ -369,7 +378,8 @@ mod tests {
         assert!(logs.logs.is_empty());
     }
 
-    /// A replica that was removed and added again sends the same position twice, and ignores the first response.
+    /// A replica that was removed and added again sends the same position twice, and ignores the
+    /// first response.
     #[test]
     fn late_response_spares_repeated_position() {
         let (leader, follower, at) = leader_and_follower();

@@ -1,7 +1,7 @@
 //! A pending fetch: collects the records for the follower.
 //!
-//! Logs that keep up come first. Those that are catching up share a limit that the follower sets, so that live records
-//! are hardly delayed.
+//! Logs that keep up come first. Those that are catching up share a limit that the follower sets,
+//! so that live records are hardly delayed.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -75,7 +75,8 @@ impl OpenFetch {
         self.session.changes().woken().await;
     }
 
-    /// Returns the response if there is something to send, or if a later fetch has replaced this one.
+    /// Returns the response if there is something to send, or if a later fetch has replaced this
+    /// one.
     pub fn answer(&mut self, reads: Reads, now: Monotonic) -> Option<ReplicaFetched> {
         let mut state = self.session.state.locked();
         if !state.is_current(self.sequence) {
@@ -165,8 +166,8 @@ impl OpenFetch {
         }
     }
 
-    /// The number of bytes for one more log, and whether its first batch may exceed it. One log of each kind is always
-    /// included, so that neither kind waits forever.
+    /// The number of bytes for one more log, and whether its first batch may exceed it. One log of
+    /// each kind is always included, so that neither kind waits forever.
     fn budget(&self, catches_up: bool) -> (usize, bool) {
         let bytes_left = if catches_up {
             self.bytes_left.min(self.catch_up_bytes_left)

@@ -11,8 +11,8 @@ use crate::partition::{Changes, Follower, Table};
 use crate::replication::fetch_state::OUTSTANDING_MAX;
 use crate::replication::messages::{ReplicaAnswer, ReplicaFetch};
 
-/// The size of the states in a response after which further logs must wait before they start over. One log may have a
-/// million producers.
+/// The size of the states in a response after which further logs must wait before they start over.
+/// One log may have a million producers.
 const STATE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// One session. Its lock is never held while records are read.
@@ -32,7 +32,8 @@ pub(super) struct State {
     last_fetch: Monotonic,
     /// The times of the last responses, by sequence modulo their number.
     answered: [Option<Monotonic>; OUTSTANDING_MAX],
-    /// A time after which the last fetch was sent, because the follower had received an earlier response by then.
+    /// A time after which the last fetch was sent, because the follower had received an earlier
+    /// response by then.
     sent_after: Option<Monotonic>,
     pub(super) logs: FollowerLogs,
 }
@@ -85,8 +86,8 @@ impl Session {
         self.state.locked().last_fetch
     }
 
-    /// Starts the next fetch, and ends the wait of the previous one. Returns the responses to the positions in it, or
-    /// `None` if it is not the next fetch.
+    /// Starts the next fetch, and ends the wait of the previous one. Returns the responses to the
+    /// positions in it, or `None` if it is not the next fetch.
     pub(super) fn begin(
         &self,
         fetch: &ReplicaFetch,
@@ -98,7 +99,8 @@ impl Session {
         }
         state.next += 1;
         state.last_fetch = now;
-        // The follower sent this fetch after the response to the one that is `OUTSTANDING_MAX` before it.
+        // The follower sent this fetch after the response to the one that is `OUTSTANDING_MAX`
+        // before it.
         state.sent_after = state.answered[slot(fetch.sequence)].take();
         for at in &fetch.forgotten {
             state.logs.forget(*at);

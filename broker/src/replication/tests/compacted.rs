@@ -1,5 +1,5 @@
-//! Random histories of a compacted topic. A deleted key stays deleted on both replicas, for any absence, compaction and
-//! leader, and a batch that is repeated at the end is written once.
+//! Random histories of a compacted topic. A deleted key stays deleted on both replicas, for any
+//! absence, compaction and leader, and a batch that is repeated at the end is written once.
 
 mod stories;
 
@@ -97,7 +97,8 @@ impl<'a> History<'a> {
         1 - self.leader
     }
 
-    /// Elects a member of the ISR in a new epoch, so that no committed record is lost. May elect the same leader again.
+    /// Elects a member of the ISR in a new epoch, so that no committed record is lost. May elect
+    /// the same leader again.
     fn elect(&mut self, leader: usize) {
         let at = partition(0);
         self.leader = leader;
@@ -218,7 +219,8 @@ impl<'a> History<'a> {
             0..20 => self.produce(),
             20..75 => self.copy(),
             75..80 => self.brokers[self.leader].sync(),
-            // Between two elections, a follower may be offline for so long that the leader removes tombstones.
+            // Between two elections, a follower may be offline for so long that the leader removes
+            // tombstones.
             80..88 => self.clock.advance(Duration::from_millis(self.rng.u64(..6_000))),
             88..93 => self.decide(),
             93..96 => self.compact(),

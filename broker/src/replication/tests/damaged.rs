@@ -70,7 +70,8 @@ fn damage(broker: &Broker, record: i64) {
     assert_eq!(replica.damage().len(), 1);
 }
 
-/// Repairs the only damaged range of `broker` in the first epoch. Returns the number of repaired offsets.
+/// Repairs the only damaged range of `broker` in the first epoch. Returns the number of repaired
+/// offsets.
 fn repair(broker: &Broker, source: &Broker) -> u64 {
     repair_in(1, broker, source)
 }

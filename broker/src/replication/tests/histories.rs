@@ -1,5 +1,5 @@
-//! Random histories. Both logs are equal in the end, whichever broker leads, and whatever the network loses, repeats or
-//! reorders.
+//! Random histories. Both logs are equal in the end, whichever broker leads, and whatever the
+//! network loses, repeats or reorders.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +46,8 @@ impl History {
         history
     }
 
-    /// Lets any broker lead in a new epoch, regardless of its records. The brokers learn of it one after the other.
+    /// Lets any broker lead in a new epoch, regardless of its records. The brokers learn of it one
+    /// after the other.
     fn elect(&mut self, index: i32) {
         let place = usize::try_from(index).unwrap();
         let (leader, epoch) = (self.rng.usize(..2), self.leaders[place].1 + 1);

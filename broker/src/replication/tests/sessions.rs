@@ -243,7 +243,8 @@ fn refused_partition_delays_no_other() {
     assert_eq!(fetch.positions.len(), 1);
 }
 
-/// The follower applies the image with its new replica before the leader does, and nothing is written afterwards.
+/// The follower applies the image with its new replica before the leader does, and nothing is
+/// written afterwards.
 #[test]
 fn new_replica_of_an_idle_partition_joins() {
     let clock = Arc::new(ManualClock::new(TimestampMs::new(1_000_000)));

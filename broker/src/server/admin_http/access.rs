@@ -1,4 +1,5 @@
-//! Decides which callers get an answer. Every path needs the right to describe the cluster, unless it is exempted here.
+//! Decides which callers get an answer. Every path needs the right to describe the cluster, unless
+//! it is exempted here.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -34,7 +35,8 @@ pub(in crate::server) struct HttpAccess {
     started: Arc<SetOnce<ClientService>>,
 }
 
-/// Marks a request for `/readyz` that gets only the state: the reasons name directories, topics and brokers.
+/// Marks a request for `/readyz` that gets only the state: the reasons name directories, topics and
+/// brokers.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WithoutReasons;
 

@@ -1,4 +1,5 @@
-//! Passes requests to the routes of the HTTP API and the console, within the limits of `permits.rs`.
+//! Passes requests to the routes of the HTTP API and the console, within the limits of
+//! `permits.rs`.
 
 use std::sync::Arc;
 
@@ -55,7 +56,8 @@ impl Api {
         {
             return unavailable("overloaded", &reason);
         }
-        // A stream must neither be evicted nor keep health checks out, so it leaves the slots of connections.
+        // A stream must neither be evicted nor keep health checks out, so it leaves the slots of
+        // connections.
         let (vacated, counted) =
             (peer.vacate_slot(), UnderWay::new(&self.metrics.requests_in_flight));
         let caller = HttpCaller::new(Arc::clone(&self.access), peer, Arc::clone(&ticket));
@@ -71,11 +73,13 @@ impl Api {
             Ok(handled) => handled,
             Err(reason) => return unavailable("overloaded", &reason),
         };
-        // A worker soon sends its next request, before which thousands of others would evict its connection.
+        // A worker soon sends its next request, before which thousands of others would evict its
+        // connection.
         let vacated = peer.stay_out_if_permitted(vacated);
         // Without a permit nothing else limits the connection, so it returns to the slots.
         let held = (!permit.is_empty()).then_some((permit, vacated, counted));
-        // The closure lives as long as the body. Unlike other adapters, this one keeps the body's length.
+        // The closure lives as long as the body. Unlike other adapters, this one keeps the body's
+        // length.
         response.map(|body| {
             Body::new(body.map_err(move |error| {
                 let _held = &held;

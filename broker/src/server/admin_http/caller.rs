@@ -1,7 +1,8 @@
 //! Checks the credentials of the callers of the HTTP API and the console.
 //!
-//! A client in this process then logs in with the same credentials. This check comes first, because it sees the caller's own
-//! connection: failures are limited and audited by the caller's address, and a password needs TLS.
+//! A client in this process then logs in with the same credentials. This check comes first, because
+//! it sees the caller's own connection: failures are limited and audited by the caller's address,
+//! and a password needs TLS.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -44,13 +45,14 @@ impl HttpCaller {
         self.applicant.is_encrypted
     }
 
-    /// Exchanges the permit of an admitted request for the permit of a worker that waits for jobs. The error says which limit
-    /// was reached.
+    /// Exchanges the permit of an admitted request for the permit of a worker that waits for jobs.
+    /// The error says which limit was reached.
     pub fn begin_wait(&self) -> Result<(), String> {
         self.ticket.begin_wait()
     }
 
-    /// Checks the credentials, and takes the permit for the request. Returns `None` for a caller who is admitted without a login.
+    /// Checks the credentials, and takes the permit for the request. Returns `None` for a caller
+    /// who is admitted without a login.
     pub async fn log_in(
         &self,
         authorization: Option<HttpCredentials>,
@@ -88,7 +90,8 @@ impl HttpCaller {
     }
 }
 
-/// The brokers would compare such an ACL with the address of this broker, and so grant rights that the caller does not have.
+/// The brokers would compare such an ACL with the address of this broker, and so grant rights that
+/// the caller does not have.
 fn refuse_host_acls(image: &Image, subject: Subject<'_>) -> Result<(), HttpRefusal> {
     let user = subject.user;
     for filter in subject.names().chain([WILDCARD]).map(AclFilter::of_user) {

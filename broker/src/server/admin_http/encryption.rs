@@ -32,7 +32,8 @@ pub(super) async fn require_tls(
         if !ALWAYS_SERVED.contains(&request.uri().path()) {
             return (StatusCode::FORBIDDEN, reason).into_response();
         }
-        // Otherwise a health check would be a way to log in, and to guess passwords, without TLS or a certificate.
+        // Otherwise a health check would be a way to log in, and to guess passwords, without TLS or
+        // a certificate.
         request.headers_mut().remove(AUTHORIZATION);
     }
     next.run(request).await

@@ -1,7 +1,8 @@
 //! Accepts HTTP connections: few at once, none that is idle, and always one more.
 //!
-//! Without these limits, clients that send a byte now and then could occupy all connections and keep out health checks.
-//! The handshake of TLS runs in the task of its connection, under the same limits.
+//! Without these limits, clients that send a byte now and then could occupy all connections and
+//! keep out health checks. The handshake of TLS runs in the task of its connection, under the same
+//! limits.
 
 use std::io;
 use std::net::SocketAddr;
@@ -93,7 +94,8 @@ impl axum::serve::Listener for Guarded {
             match self.listener.accept().await {
                 Ok((socket, address)) => {
                     let watched = self.watch(socket, address);
-                    // Let earlier connections read their requests first: that protects them from eviction.
+                    // Let earlier connections read their requests first: that protects them from
+                    // eviction.
                     tokio::task::yield_now().await;
                     return (watched, address);
                 }
@@ -110,8 +112,8 @@ impl axum::serve::Listener for Guarded {
     }
 }
 
-/// A connection that fails when no byte moves for `idle_max`, when the head of a request takes longer than that, when it is
-/// evicted, or when its client's certificate is no longer valid.
+/// A connection that fails when no byte moves for `idle_max`, when the head of a request takes
+/// longer than that, when it is evicted, or when its client's certificate is no longer valid.
 pub(super) struct Watched {
     state: State,
     idle: Pin<Box<Sleep>>,
@@ -199,8 +201,9 @@ impl HttpPeer {
         self.channel.get().cloned().unwrap_or_default()
     }
 
-    /// Keeps the connection from counting as idle during `work`, whose waits need their own deadlines. Otherwise a slow
-    /// publication would lose the response that says which records are stored.
+    /// Keeps the connection from counting as idle during `work`, whose waits need their own
+    /// deadlines. Otherwise a slow publication would lose the response that says which records are
+    /// stored.
     pub(super) async fn while_busy<T>(&self, work: impl Future<Output = T>) -> T {
         self.is_busy.store(true, Ordering::Relaxed);
         let result = work.await;
@@ -212,7 +215,8 @@ impl HttpPeer {
         self.vacated.locked().take().unwrap_or_else(|| self.slot.vacate())
     }
 
-    /// Keeps the slot vacated if the connection has the permit of a worker, and otherwise returns the guard.
+    /// Keeps the slot vacated if the connection has the permit of a worker, and otherwise returns
+    /// the guard.
     pub(super) fn stay_out_if_permitted(&self, vacated: Vacated) -> Option<Vacated> {
         if !self.wait_permit.is_held() {
             return Some(vacated);
@@ -245,7 +249,8 @@ impl AsyncRead for Watched {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let result = ready!(self.transfer(task, |stream, task| stream.poll_read(task, buffer)));
-        // Only the first bytes count, or a head could grow for ever. A body has the deadline of its handler.
+        // Only the first bytes count, or a head could grow for ever. A body has the deadline of its
+        // handler.
         if !self.has_request_begun {
             self.has_request_begun = true;
             self.postpone_deadline();
@@ -267,7 +272,8 @@ impl AsyncWrite for Watched {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // Nothing is written before the first request. Only a read may end the opening, or nothing would wake that read.
+        // Nothing is written before the first request. Only a read may end the opening, or nothing
+        // would wake that read.
         if !matches!(self.state, State::Open(_)) {
             return Poll::Ready(Ok(()));
         }

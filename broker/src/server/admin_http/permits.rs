@@ -1,10 +1,12 @@
 //! Limits the requests to the HTTP API and the console.
 //!
-//! A request gets its permit when its login succeeds, whichever route checks the login. Until then it has one of the
-//! slots in which a newer request evicts an older one, so that callers without credentials keep nobody out.
+//! A request gets its permit when its login succeeds, whichever route checks the login. Until then
+//! it has one of the slots in which a newer request evicts an older one, so that callers without
+//! credentials keep nobody out.
 //!
-//! The request of a worker that has to wait exchanges its permit for the permit of another budget, so that idle workers keep
-//! out neither the jobs nor the acknowledgements. That permit stays with the connection.
+//! The request of a worker that has to wait exchanges its permit for the permit of another budget,
+//! so that idle workers keep out neither the jobs nor the acknowledgements. That permit stays with
+//! the connection.
 
 use std::future::pending;
 use std::net::IpAddr;
@@ -16,7 +18,8 @@ use tokio::sync::SetOnce;
 use crate::server::capacity::admission::{Admission, Admitted, Refused};
 use crate::server::capacity::connection_slots::ConnectionSlots;
 
-/// Requests at a time, with those whose responses are still streamed. Further requests get the status 503.
+/// Requests at a time, with those whose responses are still streamed. Further requests get the
+/// status 503.
 const REQUESTS_MAX: usize = 256;
 
 /// Connections of workers that wait for jobs, if the process has the descriptors for them.
@@ -73,8 +76,9 @@ impl Permits {
     }
 }
 
-/// The permits of one kind. One address gets three quarters, and so do all callers whom a broker with users admits without a
-/// login. That is generous, because all callers behind a proxy have its address.
+/// The permits of one kind. One address gets three quarters, and so do all callers whom a broker
+/// with users admits without a login. That is generous, because all callers behind a proxy have its
+/// address.
 struct Budget {
     name: &'static str,
     all: Arc<Admission>,
@@ -155,7 +159,8 @@ impl Ticket {
         Ok(())
     }
 
-    /// Occupies a slot until the login. Ends, with the reason, only if a newer request needs that slot.
+    /// Occupies a slot until the login. Ends, with the reason, only if a newer request needs that
+    /// slot.
     pub(super) async fn evicted(&self) -> String {
         if self.decision.get().is_none() {
             let slot = self.permits.before_login.occupy(self.address);
@@ -189,7 +194,8 @@ mod tests {
         IpAddr::from([10, 0, 0, number])
     }
 
-    /// Begins waits on new connections until a wait is refused. Returns the connections' permits, and the reason.
+    /// Begins waits on new connections until a wait is refused. Returns the connections' permits,
+    /// and the reason.
     fn fill(
         permits: &Arc<Permits>,
         address: IpAddr,

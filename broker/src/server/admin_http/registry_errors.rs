@@ -1,4 +1,5 @@
-//! Gives the port's own refusals the form of the schema registry's errors, because its clients fail on any other form.
+//! Gives the port's own refusals the form of the schema registry's errors, because its clients fail
+//! on any other form.
 
 use axum::Json;
 use axum::body::to_bytes;

@@ -1,7 +1,7 @@
 //! Renders the metrics once at a time, for all requests that arrived before the rendering began.
 //!
-//! With many partitions a rendering takes some MiB and milliseconds. Clients that ask without pause use at most half a core
-//! and the memory of one text.
+//! With many partitions a rendering takes some MiB and milliseconds. Clients that ask without pause
+//! use at most half a core and the memory of one text.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,7 +26,8 @@ struct Rendered {
 }
 
 impl Rendering {
-    /// Returns a text whose rendering began after this call, or `None` if the rendering failed, which is logged.
+    /// Returns a text whose rendering began after this call, or `None` if the rendering failed,
+    /// which is logged.
     pub(super) async fn text(
         &self,
         render: impl FnOnce() -> String + Send + 'static,
@@ -40,8 +41,9 @@ impl Rendering {
             tokio::time::sleep_until(next).await;
         }
         last.number = self.begun.fetch_add(1, Ordering::AcqRel) + 1;
-        // Run on another thread, because the rendering asks disks for their free space and a disk may not respond: control
-        // traffic must not wait for it. The lock is held until the rendering ends, even if no request waits for it any more.
+        // Run on another thread, because the rendering asks disks for their free space and a disk
+        // may not respond: control traffic must not wait for it. The lock is held until the
+        // rendering ends, even if no request waits for it any more.
         let rendered = tokio::task::spawn_blocking(move || {
             let began = Instant::now();
             last.text = Bytes::from(render());

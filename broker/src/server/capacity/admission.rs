@@ -1,4 +1,5 @@
-//! How many connections may be open, in total and from one address. The HTTP API counts its requests in the same way.
+//! How many connections may be open, in total and from one address. The HTTP API counts its
+//! requests in the same way.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};

@@ -10,7 +10,8 @@ use tokio::sync::{Mutex, Notify};
 pub(crate) struct ByteBudget {
     bytes_max: usize,
     taken: AtomicUsize,
-    /// Held by the one that waits for bytes, so that small shares do not keep a large one waiting forever.
+    /// Held by the one that waits for bytes, so that small shares do not keep a large one waiting
+    /// forever.
     turn: Mutex<()>,
     released: Notify,
 }
@@ -55,8 +56,8 @@ impl ByteBudget {
         Some(ByteShare { budget: Arc::clone(self), bytes })
     }
 
-    /// Waits until `bytes` are free and takes them, in the order of the calls. More than the whole budget means all of it.
-    /// Dropping the future takes nothing.
+    /// Waits until `bytes` are free and takes them, in the order of the calls. More than the whole
+    /// budget means all of it. Dropping the future takes nothing.
     pub(crate) async fn take(self: &Arc<Self>, bytes: usize) -> ByteShare {
         let bytes = bytes.min(self.bytes_max);
         let _turn = self.turn.lock().await;
@@ -69,8 +70,9 @@ impl ByteBudget {
         }
     }
 
-    /// Takes `bytes` even if fewer are free. For requests that cannot be refused any more: a connection checks
-    /// [`ByteBudget::has_room`] before it begins one, so it exceeds the budget by one share at most.
+    /// Takes `bytes` even if fewer are free. For requests that cannot be refused any more: a
+    /// connection checks [`ByteBudget::has_room`] before it begins one, so it exceeds the budget by
+    /// one share at most.
     pub(crate) fn overdraw(self: &Arc<Self>, bytes: usize) -> ByteShare {
         self.taken.fetch_add(bytes, Ordering::Relaxed);
         ByteShare { budget: Arc::clone(self), bytes }

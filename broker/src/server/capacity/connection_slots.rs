@@ -1,7 +1,8 @@
-//! A bounded number of connection slots, in which a new connection replaces an old one. Otherwise silent connections could
-//! occupy all slots until their deadlines.
+//! A bounded number of connection slots, in which a new connection replaces an old one. Otherwise
+//! silent connections could occupy all slots until their deadlines.
 //!
-//! The address with the most slots loses its oldest, so that one host cannot push out brokers and other clients.
+//! The address with the most slots loses its oldest, so that one host cannot push out brokers and
+//! other clients.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -13,7 +14,8 @@ use tokio::sync::Notify;
 
 use crate::transport::host_of;
 
-/// Slots for connections that have not proved useful yet, such as those before the end of their handshake.
+/// Slots for connections that have not proved useful yet, such as those before the end of their
+/// handshake.
 #[derive(Debug)]
 pub(crate) struct ConnectionSlots {
     max: usize,
@@ -28,7 +30,8 @@ struct State {
     evictable: HashMap<IpAddr, BTreeMap<u64, Arc<Notify>>>,
     /// The number of slots in `evictable`.
     count: usize,
-    /// Each address of `evictable`, behind its number of slots and its oldest one. The last is evicted next.
+    /// Each address of `evictable`, behind its number of slots and its oldest one. The last is
+    /// evicted next.
     ranking: BTreeSet<(usize, Reverse<u64>, IpAddr)>,
     /// How many slots are protected from eviction.
     protected: usize,
@@ -68,8 +71,8 @@ impl ConnectionSlots {
         Arc::new(Self { max, state: Mutex::default() })
     }
 
-    /// Occupies a slot for a connection from `address` until it is dropped. Evicts another connection when all slots are
-    /// occupied.
+    /// Occupies a slot for a connection from `address` until it is dropped. Evicts another
+    /// connection when all slots are occupied.
     pub(crate) fn occupy(self: &Arc<Self>, address: IpAddr) -> Slot {
         let (address, evicted) = (host_of(address), Arc::new(Notify::new()));
         let number = Mutex::new(self.insert(address, &evicted));
@@ -107,8 +110,8 @@ impl Slot {
         self.evicted.notified().await;
     }
 
-    /// Protects the slot from eviction until the guard is dropped; then it counts as the newest. Does nothing when as many
-    /// slots are protected as there are.
+    /// Protects the slot from eviction until the guard is dropped; then it counts as the newest.
+    /// Does nothing when as many slots are protected as there are.
     pub(crate) fn protect(&self) -> SlotGuard<'_> {
         let number = *self.number.locked();
         let mut state = self.slots.state.locked();
@@ -118,7 +121,8 @@ impl Slot {
         SlotGuard { slot: is_protected.then_some(self) }
     }
 
-    /// Frees the slot until the guard is dropped; then it counts as the newest. The caller must limit such connections.
+    /// Frees the slot until the guard is dropped; then it counts as the newest. The caller must
+    /// limit such connections.
     pub(crate) fn vacate(self: &Arc<Self>) -> Vacated {
         let number = *self.number.locked();
         let was_occupied = self.slots.state.locked().remove(self.address, number).is_some();

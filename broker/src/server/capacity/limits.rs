@@ -15,15 +15,16 @@ use crate::metrics::ConnectionMetrics;
 /// The time limit for handling a request, whatever timeout the client sets.
 const REQUEST_TIMEOUT_MAX: Duration = Duration::from_mins(2);
 
-/// A connection begins no request while it has this many unsent bytes, not counting records. Records are sent from the log
-/// without a copy.
+/// A connection begins no request while it has this many unsent bytes, not counting records.
+/// Records are sent from the log without a copy.
 pub(in crate::server) const COPIED_BYTES_MAX: usize = 32 * 1024;
 
-/// Connections of brokers for one purpose. A broker has only a few, but connections of one that restarted may linger.
+/// Connections of brokers for one purpose. A broker has only a few, but connections of one that
+/// restarted may linger.
 const BROKERS_MAX: usize = 512;
 
-/// Connections for one purpose that claim to be from a broker and have not proved it yet. Few, because anybody can claim that,
-/// and their descriptors come on top of those for clients.
+/// Connections for one purpose that claim to be from a broker and have not proved it yet. Few,
+/// because anybody can claim that, and their descriptors come on top of those for clients.
 const BROKER_HANDSHAKES_MAX: usize = 16;
 
 /// The largest frame of a broker: the positions of a million partitions, or a call.
@@ -32,7 +33,8 @@ const BROKER_FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Memory for the requests of brokers, and again for the responses.
 const BROKER_MEMORY_BYTES: usize = 256 * 1024 * 1024;
 
-/// Requests in flight on one connection of a broker. Each open transaction may have a call that waits.
+/// Requests in flight on one connection of a broker. Each open transaction may have a call that
+/// waits.
 pub(in crate::server) const BROKER_REQUESTS_MAX: usize = 4_096;
 
 /// A running broker is never silent for so long: it sends heartbeats or fetches.
@@ -81,8 +83,8 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// The configured limits for clients. Of the `descriptors_max` descriptors of this process, `log_files_max` are kept for
-    /// log files, so that connections never prevent a new segment.
+    /// The configured limits for clients. Of the `descriptors_max` descriptors of this process,
+    /// `log_files_max` are kept for log files, so that connections never prevent a new segment.
     pub(crate) fn of(
         settings: &Settings,
         metrics: &ConnectionMetrics,
@@ -133,7 +135,8 @@ impl Limits {
         }
     }
 
-    /// How long the broker works on a request: as long as its client waits, up to the broker's own limit.
+    /// How long the broker works on a request: as long as its client waits, up to the broker's own
+    /// limit.
     pub(crate) fn request_timeout(&self, client: Option<Duration>) -> Duration {
         client.map_or(self.request_timeout_max, |client| client.min(self.request_timeout_max))
     }

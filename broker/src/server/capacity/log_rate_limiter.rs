@@ -1,5 +1,5 @@
-//! Limits the log lines that clients can cause. Without a limit, anybody who reaches the port could fill the disk with them.
-//! Metrics still count every event.
+//! Limits the log lines that clients can cause. Without a limit, anybody who reaches the port could
+//! fill the disk with them. Metrics still count every event.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -13,7 +13,8 @@ const LINES_MAX: u32 = 10;
 
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// The same reason is logged again after this time. A refused broker tries again several times a second.
+/// The same reason is logged again after this time. A refused broker tries again several times a
+/// second.
 const REPEATED_AFTER: Duration = Duration::from_mins(1);
 
 /// Reasons that are remembered.
@@ -37,7 +38,8 @@ struct State {
 }
 
 impl LogRateLimiter {
-    /// Whether to log a line now: the number of lines that were left out since the last one, or `None` to leave out this one.
+    /// Whether to log a line now: the number of lines that were left out since the last one, or
+    /// `None` to leave out this one.
     pub(in crate::server) fn permit(&self, now: Monotonic) -> Option<u64> {
         let mut state = self.state.locked();
         if now.since(state.period_began) >= PERIOD {

@@ -34,7 +34,8 @@ pub(crate) struct ConnectionMemory {
     pub(crate) responses: Arc<ByteBudget>,
     /// For the state that connections keep between their fetches.
     pub(crate) standing_fetches: Arc<ByteBudget>,
-    /// For large fetch sessions. Standing fetches take three times as much, and would displace them.
+    /// For large fetch sessions. Standing fetches take three times as much, and would displace
+    /// them.
     pub(crate) fetch_sessions: Arc<ByteBudget>,
     /// Counts the frames that had to wait for memory.
     frame_waits: Counter,
@@ -68,8 +69,8 @@ impl ConnectionMemory {
     }
 }
 
-/// Memory for the frame that one connection receives: taken before a large frame is read, released when its request has
-/// begun.
+/// Memory for the frame that one connection receives: taken before a large frame is read, released
+/// when its request has begun.
 #[derive(Debug)]
 pub(crate) struct FrameMemory {
     budget: Arc<ByteBudget>,

@@ -1,4 +1,5 @@
-//! Bounds on what connections may take: slots, memory and lines in the log. The wait for descriptors that are used up.
+//! Bounds on what connections may take: slots, memory and lines in the log. The wait for
+//! descriptors that are used up.
 
 pub(super) mod admission;
 pub(super) mod byte_budget;

@@ -1,7 +1,9 @@
-//! Lets file operations wait while the process lacks descriptors, or a disk lacks inodes, and reports the shortage.
+//! Lets file operations wait while the process lacks descriptors, or a disk lacks inodes, and
+//! reports the shortage.
 //!
-//! The wait lasts as long as the shortage, because the alternative is a directory that is offline until a restart. Requests
-//! keep their own deadlines, and a long wait counts as a disk that hangs, so other replicas take over.
+//! The wait lasts as long as the shortage, because the alternative is a directory that is offline
+//! until a restart. Requests keep their own deadlines, and a long wait counts as a disk that hangs,
+//! so other replicas take over.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -34,7 +34,8 @@ pub(super) struct Awaited {
 }
 
 impl Inactivity {
-    /// With `reads_when_asked`, a client that reads nothing counts as slow only when it would count as idle.
+    /// With `reads_when_asked`, a client that reads nothing counts as slow only when it would count
+    /// as idle.
     pub(super) fn new(limits: Arc<Limits>, reads_when_asked: bool) -> Self {
         let reader_max = if reads_when_asked { limits.idle_max } else { limits.slow_reader_max };
         Self { limits, reader_max, active: Instant::now(), frame_began: None }
@@ -50,7 +51,8 @@ impl Inactivity {
         self.frame_began = None;
     }
 
-    /// Notes whether the broker waits for the rest of a frame. While the broker does not read, the client is not to blame.
+    /// Notes whether the broker waits for the rest of a frame. While the broker does not read, the
+    /// client is not to blame.
     pub(super) fn watch_frame(&mut self, is_awaited: bool) {
         if !is_awaited {
             self.frame_began = None;
@@ -65,14 +67,16 @@ impl Inactivity {
         let allowed = match awaited {
             Awaited { unsent_bytes: 1.., .. } => self.reader_max,
             Awaited { is_busy: false, .. } => limits.idle_max,
-            // The members of the group choose how long a rebalance may take, and the coordinator ends it.
+            // The members of the group choose how long a rebalance may take, and the coordinator
+            // ends it.
             Awaited { awaits_rebalance: true, .. } => limits.idle_max + REBALANCE_MAX,
-            // A client that waits for a response is not idle; the request's own deadline ends that wait.
+            // A client that waits for a response is not idle; the request's own deadline ends that
+            // wait.
             Awaited { is_busy: true, .. } => limits.idle_max + limits.request_timeout_max,
         };
         let deadline = self.active + allowed;
-        // An unfinished frame occupies a buffer, and a large one also memory that all connections share. So it has its own
-        // deadline, even while other bytes are transferred.
+        // An unfinished frame occupies a buffer, and a large one also memory that all connections
+        // share. So it has its own deadline, even while other bytes are transferred.
         self.frame_began.map_or(deadline, |began| deadline.min(began + limits.frame_max))
     }
 

@@ -1,7 +1,8 @@
 //! The login of one connection, and the end of its session.
 //!
-//! Sees each frame before it is decoded. Answers the requests of a login, and lets others pass only with a valid session.
-//! Never uses the socket: responses take the connection's usual path, so they keep their order.
+//! Sees each frame before it is decoded. Answers the requests of a login, and lets others pass only
+//! with a valid session. Never uses the socket: responses take the connection's usual path, so they
+//! keep their order.
 //!
 //! ```text
 //! no session -> session: a mechanism succeeds; or, if a certificate or anonymous access suffices, any other request arrives
@@ -9,7 +10,8 @@
 //! any        -> closing: a login fails or is late; the password changes; a request arrives or a wait ends after the token has expired
 //! ```
 //!
-//! A client that must log in has until then what it had before its handshake: a slot, a deadline and small frames.
+//! A client that must log in has until then what it had before its handshake: a slot, a deadline
+//! and small frames.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +40,8 @@ const TOKEN_FRAME_BYTES_MAX: usize = 32 * 1024;
 /// `ApiVersions` requests before a login. A client asks again if its first version is unknown.
 const VERSIONS_REQUESTS_MAX: usize = 4;
 
-/// The time for the responses of a connection that is closing. A user who changes their own password needs that response.
+/// The time for the responses of a connection that is closing. A user who changes their own
+/// password needs that response.
 const CLOSING_MAX: Duration = Duration::from_secs(2);
 
 const EXPIRED: &str = "the token has expired, and the client has not logged in again";
@@ -48,7 +51,8 @@ pub(super) struct Login {
     services: Arc<Services>,
     applicant: Applicant,
     frontend: Frontend,
-    /// Without mechanisms, the frontends answer the requests of a login, as on a broker without security.
+    /// Without mechanisms, the frontends answer the requests of a login, as on a broker without
+    /// security.
     has_mechanisms: bool,
     /// The time for one step of a login.
     step_max: Duration,
@@ -127,7 +131,8 @@ impl Login {
         is_awaited.then_some(if takes_token { TOKEN_FRAME_BYTES_MAX } else { HANDSHAKE_BYTES_MAX })
     }
 
-    /// Whether a frame may begin without [`Self::screen`]. This is all that an ordinary request costs.
+    /// Whether a frame may begin without [`Self::screen`]. This is all that an ordinary request
+    /// costs.
     pub(super) fn lets_pass(&self, frame: &[u8], arrived: Monotonic) -> bool {
         self.session().is_some_and(|session| !session.has_expired(arrived))
             && self.role(frame) != LoginRole::Login
@@ -156,7 +161,8 @@ impl Login {
         })
     }
 
-    /// Waits until the connection has to begin closing, or fails when its time for that is over. Cancel safe.
+    /// Waits until the connection has to begin closing, or fails when its time for that is over.
+    /// Cancel safe.
     pub(super) async fn watch(&mut self) -> Result<(), Closed> {
         let closed = self.end.as_mut().await;
         if let Some(cause) = self.closing.take() {
@@ -213,7 +219,8 @@ impl Login {
     }
 
     fn decode(&self, frame: Bytes) -> Result<(LoginRequest, LoginResponder), String> {
-        // Also if the login is optional and large frames arrive: an attempt keeps copies of its tokens, outside of any budget.
+        // Also if the login is optional and large frames arrive: an attempt keeps copies of its
+        // tokens, outside of any budget.
         if frame.len() > TOKEN_FRAME_BYTES_MAX {
             let bytes = frame.len();
             return Err(format!(
@@ -302,7 +309,8 @@ impl Login {
         Ok(())
     }
 
-    /// The last response. A session ends without one: clients repeat the request on a new connection.
+    /// The last response. A session ends without one: clients repeat the request on a new
+    /// connection.
     fn refusal(&self, responder: LoginResponder, closed: &Closed) -> Option<IncomingRequest> {
         match closed {
             Closed::Login(error) => responder.refuse(error, &self.applicant.mechanisms()),

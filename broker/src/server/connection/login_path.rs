@@ -1,5 +1,5 @@
-//! The path of a frame that the login holds back: a request of the login itself, the first request of a session, or a request
-//! without a valid session.
+//! The path of a frame that the login holds back: a request of the login itself, the first request
+//! of a session, or a request without a valid session.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use super::throttling::Throttling;
 use crate::server::closed::Closed;
 
 impl Connection {
-    /// Waits while a password or token is checked. The connection does nothing else meanwhile, so no later request can begin
-    /// with the wrong rights.
+    /// Waits while a password or token is checked. The connection does nothing else meanwhile, so
+    /// no later request can begin with the wrong rights.
     pub(super) async fn screen(&mut self, frame: Bytes) -> Result<(), Closed> {
         let Some(login) = &mut self.login else { return self.begin(frame) };
         let bytes = frame.len();

@@ -10,7 +10,8 @@ use crate::frontend::native::ErrorEncoder;
 use crate::frontend::{Exchange, Progress, RequestKind};
 use crate::server::capacity::byte_budget::{ByteBudget, ByteShare};
 
-/// The least that a pending request counts for: its state, and its entries among the waiters of its partitions.
+/// The least that a pending request counts for: its state, and its entries among the waiters of its
+/// partitions.
 const REQUEST_BYTES_MIN: usize = 1024;
 
 /// A request without a response.
@@ -36,8 +37,8 @@ pub(super) struct Finished {
     _memory: ByteShare,
 }
 
-/// The requests of one connection whose effects are ordered already and that only wait, such as for a commit. They finish in
-/// any order.
+/// The requests of one connection whose effects are ordered already and that only wait, such as for
+/// a commit. They finish in any order.
 pub(super) struct PendingRequests {
     requests: FutureSet<'static, Finished>,
     bytes: usize,
@@ -70,7 +71,8 @@ impl PendingRequests {
         Some(finished)
     }
 
-    /// Whether another request may become pending. Each connection may have one, however little memory is left.
+    /// Whether another request may become pending. Each connection may have one, however little
+    /// memory is left.
     pub(super) fn has_room(&self) -> bool {
         self.requests.is_empty() || self.memory.has_room()
     }
@@ -92,7 +94,8 @@ impl PendingRequests {
     }
 }
 
-/// Waits until the request that keeps others from beginning has made progress. Never ends if there is no such request.
+/// Waits until the request that keeps others from beginning has made progress. Never ends if there
+/// is no such request.
 pub(super) async fn unblocked(blocking: &mut Option<OpenRequest>) -> Progress {
     let Some(request) = blocking else { return pending().await };
     poll_fn(|task| request.exchange.steps().poll(task)).await

@@ -1,7 +1,8 @@
-//! The path of one request through its connection: from a complete frame to a response in the send queue.
+//! The path of one request through its connection: from a complete frame to a response in the send
+//! queue.
 //!
-//! Never waits and never uses the socket. A request that has to wait becomes pending or blocking, and the connection's loop
-//! resumes it.
+//! Never waits and never uses the socket. A request that has to wait becomes pending or blocking,
+//! and the connection's loop resumes it.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Memory for large responses. All connections share it, because a client that reads slowly keeps its responses here.
+//! Memory for large responses. All connections share it, because a client that reads slowly keeps
+//! its responses here.
 
 use std::sync::Arc;
 
@@ -10,11 +11,12 @@ use crate::frontend::native::ErrorEncoder;
 use crate::server::capacity::byte_budget::{ByteBudget, ByteShare};
 use crate::server::closed::Closed;
 
-/// Every connection may hold responses with up to this many copied bytes without a share of the budget.
+/// Every connection may hold responses with up to this many copied bytes without a share of the
+/// budget.
 const SMALL_BYTES: usize = 64 * 1024;
 
-/// Takes the memory of a response from `budget`. A response that does not fit is replaced by an error. If the protocol has no
-/// such error, the connection has to be closed.
+/// Takes the memory of a response from `budget`. A response that does not fit is replaced by an
+/// error. If the protocol has no such error, the connection has to be closed.
 pub(super) fn fit_within(
     budget: &Arc<ByteBudget>,
     response: EncodedResponse,

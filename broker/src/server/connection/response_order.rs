@@ -1,4 +1,5 @@
-//! Keeps the responses of one connection in the order of its requests, if its protocol demands that.
+//! Keeps the responses of one connection in the order of its requests, if its protocol demands
+//! that.
 //!
 //! Pure: holds responses, and decides which one may be sent next.
 
@@ -15,8 +16,8 @@ pub(super) struct ResponseOrder<T> {
     is_kept: bool,
     /// The sequence number of the first entry in `responses`.
     first: u64,
-    /// From the oldest request without a response on, one entry for each; `None` while it is pending. Without order, only
-    /// responses.
+    /// From the oldest request without a response on, one entry for each; `None` while it is
+    /// pending. Without order, only responses.
     responses: VecDeque<Option<T>>,
 }
 
@@ -52,7 +53,8 @@ impl<T> ResponseOrder<T> {
         response
     }
 
-    /// Responses that wait for an earlier one. Call [`ResponseOrder::next`] first until it returns `None`.
+    /// Responses that wait for an earlier one. Call [`ResponseOrder::next`] first until it returns
+    /// `None`.
     pub(super) fn held(&self) -> impl Iterator<Item = &T> {
         self.responses.iter().flatten()
     }

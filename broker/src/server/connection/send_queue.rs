@@ -1,10 +1,11 @@
 //! The responses that one connection has not sent yet.
 //!
-//! Responses are sent in the order in which they were pushed. The queue itself has no limit, but its connection begins no
-//! further request while it has too many unsent bytes.
+//! Responses are sent in the order in which they were pushed. The queue itself has no limit, but
+//! its connection begins no further request while it has too many unsent bytes.
 //!
-//! Never touches a slice of the log, because a failing disk raises `SIGBUS` in a map. Without TLS, the kernel reads the slices.
-//! With TLS, they are read from their files just before they are encrypted.
+//! Never touches a slice of the log, because a failing disk raises `SIGBUS` in a map. Without TLS,
+//! the kernel reads the slices. With TLS, they are read from their files just before they are
+//! encrypted.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -26,7 +27,8 @@ use crate::base::Clock;
 use crate::frontend::EncodedResponse;
 use crate::server::capacity::byte_budget::ByteShare;
 
-/// How long unsent responses may pin deleted segments whose space is needed, without progress. The client can fetch again.
+/// How long unsent responses may pin deleted segments whose space is needed, without progress. The
+/// client can fetch again.
 pub(super) const PINNED_MAX: Duration = Duration::from_secs(2);
 
 /// How often to check after that whether the space is needed.
@@ -36,7 +38,8 @@ const PIN_CHECK_PERIOD: Duration = Duration::from_millis(500);
 const CHUNKS_MAX: usize = 64;
 
 thread_local! {
-    /// The plaintext of one write with TLS. A buffer for each thread stays in the processor's cache, and costs connections nothing.
+    /// The plaintext of one write with TLS. A buffer for each thread stays in the processor's
+    /// cache, and costs connections nothing.
     static PLAINTEXT: RefCell<Vec<u8>> = RefCell::new(vec![0; WRITE_BYTES_MAX]);
 }
 
@@ -146,8 +149,9 @@ impl SendQueue {
         self.copied_bytes
     }
 
-    /// Writes as much as the stream takes, or waits until it takes something, and releases what was kept for the responses
-    /// that are sent. Returns the number of bytes. Only flushes if the queue is empty. Dropping the future loses nothing.
+    /// Writes as much as the stream takes, or waits until it takes something, and releases what was
+    /// kept for the responses that are sent. Returns the number of bytes. Only flushes if the queue
+    /// is empty. Dropping the future loses nothing.
     pub(super) async fn write_some(
         &mut self,
         writer: &mut WriteHalf<'_>,
@@ -232,8 +236,8 @@ impl SendQueue {
         (self.pins > 0).then_some(next)
     }
 
-    /// Whether the client has read nothing for [`PINNED_MAX`] while its responses pin deleted segments on a disk that is
-    /// nearly full.
+    /// Whether the client has read nothing for [`PINNED_MAX`] while its responses pin deleted
+    /// segments on a disk that is nearly full.
     pub(super) fn pins_needed_space(&mut self) -> bool {
         self.checked = Instant::now();
         self.checked >= self.progressed + PINNED_MAX

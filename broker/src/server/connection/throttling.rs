@@ -1,7 +1,8 @@
-//! Charges the requests of one connection to its quotas, and pauses the connection while they are in debt.
+//! Charges the requests of one connection to its quotas, and pauses the connection while they are
+//! in debt.
 //!
-//! Responses are never delayed: they contain the rest of the pause as their throttle time. The broker itself begins no
-//! request during the pause, because librdkafka ignores the throttle time.
+//! Responses are never delayed: they contain the rest of the pause as their throttle time. The
+//! broker itself begins no request during the pause, because librdkafka ignores the throttle time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,8 @@ pub(super) struct Throttling {
 }
 
 impl Throttling {
-    /// Other brokers have no quotas. Nobody has quotas in `open` mode, in which they could not be removed.
+    /// Other brokers have no quotas. Nobody has quotas in `open` mode, in which they could not be
+    /// removed.
     pub(super) fn new(service: &Service, identity: &Identity) -> Self {
         let throttle = match service {
             Service::Client(services) if services.config.access.mode() != AccessMode::Open => {
@@ -56,7 +58,8 @@ impl Throttling {
         }
     }
 
-    /// Charges the time for handling a request. Heartbeats are free, so that a quota causes no rebalance.
+    /// Charges the time for handling a request. Heartbeats are free, so that a quota causes no
+    /// rebalance.
     pub(super) fn handled(&mut self, kind: Option<RequestKind>, time: Duration) {
         let is_heartbeat = matches!(
             kind,
@@ -74,7 +77,8 @@ impl Throttling {
         }
     }
 
-    /// Charges the records that were read for a response, and returns its throttle time in milliseconds.
+    /// Charges the records that were read for a response, and returns its throttle time in
+    /// milliseconds.
     pub(super) fn responding(&mut self, kind: Option<RequestKind>, record_bytes: usize) -> u32 {
         if reads_records(kind) {
             self.charge(Charge::Fetched(record_bytes));

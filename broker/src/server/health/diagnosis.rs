@@ -1,6 +1,7 @@
 //! Decides whether this broker is sick, and what that means for its clients.
 //!
-//! Pure. The broker is *out of touch* when nothing has confirmed its image for three seconds longer than a session.
+//! Pure. The broker is *out of touch* when nothing has confirmed its image for three seconds longer
+//! than a session.
 //!
 //! | symptoms | ready | doubted leaderships | data connections |
 //! |---|---|---|---|
@@ -11,8 +12,8 @@
 //! | out of touch: cut off, or the majority is lost | yes | those that a replica does not confirm | closed now and then |
 //! | in quarantine | no | | closed once if it may be unreachable, because requests may not arrive |
 //!
-//! Kafka's clients ask a broker to which they are connected for the leaders. Only the end of that connection makes them ask
-//! another broker. A broker that is alone turns nobody away.
+//! Kafka's clients ask a broker to which they are connected for the leaders. Only the end of that
+//! connection makes them ask another broker. A broker that is alone turns nobody away.
 
 #[cfg(test)]
 mod tests;
@@ -23,7 +24,8 @@ use std::time::Duration;
 use crate::base::Monotonic;
 use crate::cluster::{OtherController, Sickness};
 
-/// The time beyond a session after which a broker is out of touch. An election of the controller takes less.
+/// The time beyond a session after which a broker is out of touch. An election of the controller
+/// takes less.
 const OUT_OF_TOUCH_AFTER: Duration = Duration::from_secs(3);
 
 /// The time in which the broker has to store an entry of the controller.
@@ -32,13 +34,15 @@ const STUCK_AFTER: Duration = Duration::from_secs(4);
 /// The hang after which connections are closed although the image is current.
 const CLOSE_AFTER_HANG: Duration = Duration::from_secs(6);
 
-/// The interval between two closings, while clients are likely to wait here for a leader that was replaced.
+/// The interval between two closings, while clients are likely to wait here for a leader that was
+/// replaced.
 const CLOSE_SOON: Duration = Duration::from_secs(3);
 
 /// The age of the image up to which that is likely.
 const CLOSE_SOON_WITHIN: Duration = Duration::from_secs(20);
 
-/// The interval afterwards. It is above the 10 s within which librdkafka delays each reconnection more than the last.
+/// The interval afterwards. It is above the 10 s within which librdkafka delays each reconnection
+/// more than the last.
 const CLOSE_RARELY: Duration = Duration::from_secs(12);
 
 /// The broker's observations about itself.
@@ -50,7 +54,8 @@ pub(super) struct Symptoms {
     pub(super) hang: Option<(String, Duration)>,
     /// Whether no thread is free to serve clients.
     pub(super) is_blocked: bool,
-    /// The time for which the image has not changed although the disk is busy with the controller's further entries.
+    /// The time for which the image has not changed although the disk is busy with the controller's
+    /// further entries.
     pub(super) behind_for: Duration,
     /// `None` while the controller answers.
     pub(super) other_controller: Option<OtherController>,

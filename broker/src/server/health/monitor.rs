@@ -20,10 +20,12 @@ use crate::partition::{Doubted, Table};
 use crate::replication::{LeaderSessions, directory_trouble};
 use crate::server::client_gate::ClientGate;
 
-/// The interval between two checks on a broker that is alone, and between two inquiries about the controller.
+/// The interval between two checks on a broker that is alone, and between two inquiries about the
+/// controller.
 const SLOW_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The time in which a controller that answers removes trouble from the image, once the broker no longer reports it.
+/// The time in which a controller that answers removes trouble from the image, once the broker no
+/// longer reports it.
 const WITHDRAWAL_MAX: Duration = Duration::from_secs(5);
 
 /// The part of the readiness.
@@ -47,7 +49,8 @@ impl Vitals {
         Self { table, data: Pulse::new(data, clock), is_stuck: AtomicBool::new(false) }
     }
 
-    /// All directories count as hanging if no thread serves clients, or if the broker cannot follow the metadata.
+    /// All directories count as hanging if no thread serves clients, or if the broker cannot follow
+    /// the metadata.
     pub(in crate::server) fn directory_trouble(&self, known: &Broker) -> DirectoryTrouble {
         let all_hang = self.data.is_blocked() || self.is_stuck.load(Ordering::Relaxed);
         directory_trouble(&self.table, known, all_hang)
@@ -78,7 +81,8 @@ pub(in crate::server) struct Monitor {
 struct Memory {
     /// When the image was last known to be complete.
     confirmed: Monotonic,
-    /// The image's index, and since when the disk has been busy with the controller's further entries.
+    /// The image's index, and since when the disk has been busy with the controller's further
+    /// entries.
     behind: Option<(MetadataIndex, Monotonic)>,
     /// When the broker last had a troubled directory by its own observation.
     troubled: Monotonic,
@@ -148,7 +152,8 @@ impl Monitor {
         if image.metadata_version() >= OPERATIONS_SINCE {
             return known.sickness.map(|sickness| Ailment::Quarantine(Some(sickness)));
         }
-        // An older version shows a quarantine only as trouble that this broker has not reported recently.
+        // An older version shows a quarantine only as trouble that this broker has not reported
+        // recently.
         if !self.vitals.directory_trouble(known).1.is_empty() {
             memory.troubled = now;
         }

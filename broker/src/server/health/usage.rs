@@ -1,5 +1,5 @@
-//! Reports this broker's disks, replicas, sync times and the brokers that it cannot reach to the controller, and passes on the
-//! controller's time.
+//! Reports this broker's disks, replicas, sync times and the brokers that it cannot reach to the
+//! controller, and passes on the controller's time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,8 @@ pub(in crate::server) struct UsageReporter {
 }
 
 impl UsageReporter {
-    /// Runs as long as the broker. Reports only while there are other brokers, and all of them know the call.
+    /// Runs as long as the broker. Reports only while there are other brokers, and all of them know
+    /// the call.
     pub(in crate::server) async fn run(&self) {
         let mut newest = self.metadata.subscribe();
         let is_wanted = |image: &Arc<Image>| {
@@ -103,8 +104,9 @@ impl Schedule {
 mod tests {
     use super::*;
 
-    /// Each letter is one interval: nothing happens (`.`), the logs grow (`g`), the metadata changes (`m`), the broker syncs
-    /// (`s`), or a report would be lost (`l`). The result has an `R` for each report.
+    /// Each letter is one interval: nothing happens (`.`), the logs grow (`g`), the metadata
+    /// changes (`m`), the broker syncs (`s`), or a report would be lost (`l`). The result has an
+    /// `R` for each report.
     fn reports(events: &str) -> String {
         let mut schedule = Schedule::default();
         let mut state = QuietState { changed: MetadataIndex::ZERO, log_bytes: 0 };

@@ -1,5 +1,6 @@
-//! Recovers a cluster that has lost the majority of its voters, from the data folder of a stopped broker: describes its copy of
-//! the metadata, makes this broker the controller, or sets the metadata aside. Also makes a new cluster of a copy of the folder.
+//! Recovers a cluster that has lost the majority of its voters, from the data folder of a stopped
+//! broker: describes its copy of the metadata, makes this broker the controller, or sets the
+//! metadata aside. Also makes a new cluster of a copy of the folder.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -155,13 +156,15 @@ pub struct StoppedBroker {
 }
 
 impl StoppedBroker {
-    /// Opens the first data folder of a broker. `secret_file` contains the secret that the brokers share, if they have one.
+    /// Opens the first data folder of a broker. `secret_file` contains the secret that the brokers
+    /// share, if they have one.
     pub fn open(data_dir: &Path, secret_file: Option<&Path>) -> Result<Self, RecoverError> {
         let cluster_secret_file = secret_file.map(Path::to_owned);
         Self::open_with(data_dir, &BrokerConfig { cluster_secret_file, ..BrokerConfig::default() })
     }
 
-    /// Like [`Self::open`], but calls the other brokers with the secrets and certificates of `config`.
+    /// Like [`Self::open`], but calls the other brokers with the secrets and certificates of
+    /// `config`.
     pub fn open_with(data_dir: &Path, config: &BrokerConfig) -> Result<Self, RecoverError> {
         let dir = data_dir.to_owned();
         if !is_data_folder(&dir) {
@@ -210,8 +213,8 @@ impl StoppedBroker {
         }
     }
 
-    /// Makes this broker the controller, with its copy of the metadata, unless another broker has a better claim. Changes
-    /// that are missing in the copy are lost.
+    /// Makes this broker the controller, with its copy of the metadata, unless another broker has a
+    /// better claim. Changes that are missing in the copy are lost.
     pub async fn recover_alone(&mut self) -> Result<(), RecoverError> {
         let image = self.log.image();
         if image.sole_controller() == self.broker {
@@ -233,11 +236,11 @@ impl StoppedBroker {
         Ok(self.dir.set_recovery(self.log.image().recovery())?)
     }
 
-    /// Makes this copy of a broker the only broker of a cluster with a new id. Contacts no other broker. `further_dirs` are the
-    /// broker's data folders after the first.
+    /// Makes this copy of a broker the only broker of a cluster with a new id. Contacts no other
+    /// broker. `further_dirs` are the broker's data folders after the first.
     ///
-    /// The folders get the new id before the metadata does. After an interruption the two differ, so the broker does not
-    /// start until this is repeated.
+    /// The folders get the new id before the metadata does. After an interruption the two differ,
+    /// so the broker does not start until this is repeated.
     pub fn form_new_cluster(
         &mut self,
         further_dirs: &[PathBuf],
@@ -275,7 +278,8 @@ impl StoppedBroker {
         dir.ok_or_else(|| RecoverError::OthersFolder { dir: path.to_owned(), broker: self.broker })
     }
 
-    /// Sets the metadata aside, so that the broker copies it again when it joins. Returns the new path.
+    /// Sets the metadata aside, so that the broker copies it again when it joins. Returns the new
+    /// path.
     pub async fn forget_metadata(self) -> Result<PathBuf, RecoverError> {
         let image = self.log.image();
         let is_outdated = |known: u32| known > image.recovery();
@@ -303,7 +307,8 @@ fn lock(path: &Path) -> Result<Arc<LogDir>, OpenDirError> {
     LogDir::open(Arc::new(OsFileSystem), path, &owner, options)
 }
 
-/// Refuses the recovery if the voters in `running` can elect a controller, alone or once `stopped` is started.
+/// Refuses the recovery if the voters in `running` can elect a controller, alone or once `stopped`
+/// is started.
 fn check_majority(
     voters: &Voters,
     stopped: Option<BrokerId>,
@@ -321,8 +326,9 @@ fn check_majority(
     }
 }
 
-/// Refuses the recovery if the voters can still have a majority, or if another broker was recovered, is in contact with the
-/// controller, has more entries, or cannot be asked. `stopped` is this broker if it has a vote.
+/// Refuses the recovery if the voters can still have a majority, or if another broker was
+/// recovered, is in contact with the controller, has more entries, or cannot be asked. `stopped` is
+/// this broker if it has a vote.
 fn check_others(
     image: &Image,
     stopped: Option<BrokerId>,

@@ -1,7 +1,9 @@
-//! Writes the data folder of a new cluster's only broker from the content of a backup. Knows no format of backups.
+//! Writes the data folder of a new cluster's only broker from the content of a backup. Knows no
+//! format of backups.
 //!
-//! The logs are written as a follower writes them, so they get their indexes, leader epochs, producers and transactions. The
-//! metadata comes last: a folder that names a cluster and lacks its metadata starts no broker, so an interrupted restore cannot pass for complete.
+//! The logs are written as a follower writes them, so they get their indexes, leader epochs,
+//! producers and transactions. The metadata comes last: a folder that names a cluster and lacks its
+//! metadata starts no broker, so an interrupted restore cannot pass for complete.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
@@ -60,8 +62,8 @@ pub enum RestoreError {
     Refused(#[from] Refusal),
 }
 
-/// A locked data folder that is being written. If it is dropped before [`finish`](Self::finish) has succeeded, the folder is
-/// emptied again.
+/// A locked data folder that is being written. If it is dropped before [`finish`](Self::finish) has
+/// succeeded, the folder is emptied again.
 #[derive(Debug)]
 pub struct Restoration {
     dir: Arc<LogDir>,
@@ -91,7 +93,8 @@ pub struct RestoredLog {
 }
 
 impl Restoration {
-    /// Makes a folder that is empty or missing the data folder of `broker`, in a cluster with a new id.
+    /// Makes a folder that is empty or missing the data folder of `broker`, in a cluster with a new
+    /// id.
     pub fn begin(path: &Path, broker: BrokerId) -> Result<Self, RestoreError> {
         let unusable = |source| RestoreError::Folder { dir: path.to_owned(), source };
         let not_empty = || RestoreError::NotEmpty { dir: path.to_owned() };
@@ -99,7 +102,8 @@ impl Restoration {
         if !content(path).map_err(unusable)?.is_empty() {
             return Err(not_empty());
         }
-        // The folder gets records without their ACLs, and the keys of passwords. The root of a volume may have another owner.
+        // The folder gets records without their ACLs, and the keys of passwords. The root of a
+        // volume may have another owner.
         drop(fs::set_permissions(path, Permissions::from_mode(0o700)));
         let cluster = ClusterId::random();
         let owner = Owner { node: broker, cluster: Some(cluster) };
@@ -115,7 +119,8 @@ impl Restoration {
         Ok(Self { dir, cluster, config, now, queues, group_settings, is_finished: false })
     }
 
-    /// Makes a group a queue, whose start offsets are its committed offsets. `saves` are its imported entries.
+    /// Makes a group a queue, whose start offsets are its committed offsets. `saves` are its
+    /// imported entries.
     pub fn add_queue(&mut self, group: &str, saves: Vec<(TopicPartition, Save)>) {
         self.queues.push((group.into(), saves));
     }
@@ -142,8 +147,8 @@ impl Restoration {
         Ok(RestoringLog { log, now: self.now, producer_max: ProducerId::NONE })
     }
 
-    /// Writes the offsets of groups, the checkpoints and the metadata. `logs` are those of all partitions of `topics`. Returns the
-    /// id of the new cluster.
+    /// Writes the offsets of groups, the checkpoints and the metadata. `logs` are those of all
+    /// partitions of `topics`. Returns the id of the new cluster.
     pub fn finish(
         mut self,
         mut topics: Vec<RestoredTopic>,
@@ -249,7 +254,8 @@ impl RestoringLog {
         Ok(())
     }
 
-    /// Aborts the open transactions, which no coordinator of the new cluster knows. Then syncs and closes the log.
+    /// Aborts the open transactions, which no coordinator of the new cluster knows. Then syncs and
+    /// closes the log.
     pub fn close(self) -> Result<RestoredLog, RestoreError> {
         let Self { mut log, now, producer_max } = self;
         let epoch = log.latest_epoch().unwrap_or(LeaderEpoch::FIRST);

@@ -1,7 +1,8 @@
-//! A connection from another broker, until that broker has proved that it belongs to the same cluster.
+//! A connection from another broker, until that broker has proved that it belongs to the same
+//! cluster.
 //!
-//! Anybody may send probes as soon as the broker listens: the response is only a random number. The authentication completes
-//! once the broker can serve the purpose of the connection.
+//! Anybody may send probes as soon as the broker listens: the response is only a random number. The
+//! authentication completes once the broker can serve the purpose of the connection.
 
 use std::net::IpAddr;
 
@@ -23,7 +24,8 @@ use crate::server::capacity::admission::Admitted;
 use crate::server::closed::Closed;
 use crate::server::handshake::{Greeting, Opened};
 
-/// Responds to probes until the caller has proved that it belongs to this cluster. The connection sends the last response.
+/// Responds to probes until the caller has proved that it belongs to this cluster. The connection
+/// sends the last response.
 pub(in crate::server) async fn accept_broker(
     stream: &mut Stream,
     greeting: Greeting,
@@ -90,7 +92,8 @@ struct Unproved<'a> {
     address: IpAddr,
     purpose: Purpose,
     access: &'a BrokerAccess,
-    /// The identity that the caller was told, with its server. Both stay, even if this broker joins a cluster meanwhile.
+    /// The identity that the caller was told, with its server. Both stay, even if this broker joins
+    /// a cluster meanwhile.
     accepted: Option<&'a Accepted>,
 }
 
@@ -134,10 +137,12 @@ impl Unproved<'_> {
     fn refuse(&self, distrust: &Distrust) -> Failure {
         if let Distrust::OtherBroker { caller, .. } = distrust {
             self.access.note_caller(*caller);
-            // Another code, so that the caller goes on looking for its broker instead of doubting the settings.
+            // Another code, so that the caller goes on looking for its broker instead of doubting
+            // the settings.
             return Failure::new(ErrorCode::NotAuthorized, distrust.to_string());
         }
-        // A wrong `join` list also leads here, but does not show that this address belonged to the other cluster.
+        // A wrong `join` list also leads here, but does not show that this address belonged to the
+        // other cluster.
         if let Distrust::Cluster { caller, .. } = distrust
             && self.acceptor.is_expected()
         {

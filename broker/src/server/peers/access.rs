@@ -20,7 +20,8 @@ pub(in crate::server) struct BrokerAccess {
     pub(super) incarnation: u64,
     calls: Lane,
     replicas: Lane,
-    /// Answers brokers that look for their cluster while this one has none itself, or is not registered yet.
+    /// Answers brokers that look for their cluster while this one has none itself, or is not
+    /// registered yet.
     blank: SetOnce<Accepted>,
     /// The cluster of the last caller that belongs to another one.
     other_cluster: watch::Sender<Option<ClusterId>>,
@@ -37,8 +38,8 @@ pub(in crate::server) struct Recovered {
     pub(in crate::server) recovery: u32,
 }
 
-/// Connections for one purpose. Calls and records are separate, so that a follower that reads slowly cannot delay
-/// heartbeats.
+/// Connections for one purpose. Calls and records are separate, so that a follower that reads
+/// slowly cannot delay heartbeats.
 struct Lane {
     accepted: SetOnce<Accepted>,
     /// The limits for all callers together.
@@ -57,7 +58,8 @@ enum PeerServer {
 }
 
 impl BrokerAccess {
-    /// Responds to probes with `incarnation`. Accepts no caller before [`Self::serve_calls`] and [`Self::serve_replicas`].
+    /// Responds to probes with `incarnation`. Accepts no caller before [`Self::serve_calls`] and
+    /// [`Self::serve_replicas`].
     pub(in crate::server) fn new(
         security: PeerSecurity,
         incarnation: u64,
@@ -80,12 +82,14 @@ impl BrokerAccess {
         &self.security
     }
 
-    /// Notes a caller that has the secret, and whose cluster `cluster` has a broker at this address.
+    /// Notes a caller that has the secret, and whose cluster `cluster` has a broker at this
+    /// address.
     pub(super) fn note_other_cluster(&self, cluster: ClusterId) {
         self.other_cluster.send_if_modified(|last| last.replace(cluster) != Some(cluster));
     }
 
-    /// Sets the source of the metadata, which contains the number of recoveries. Only the first call has an effect.
+    /// Sets the source of the metadata, which contains the number of recoveries. Only the first
+    /// call has an effect.
     pub(in crate::server) fn follow(&self, images: watch::Receiver<Arc<Image>>) {
         let _ = self.images.set(images);
     }
@@ -123,8 +127,8 @@ impl BrokerAccess {
         self.other_cluster.subscribe()
     }
 
-    /// Answers brokers that look for a cluster, until [`Self::serve_calls`]. A blank broker passes neither cluster nor id. Only the
-    /// first call has an effect.
+    /// Answers brokers that look for a cluster, until [`Self::serve_calls`]. A blank broker passes
+    /// neither cluster nor id. Only the first call has an effect.
     pub(in crate::server) fn serve_while_starting(
         &self,
         cluster: ClusterId,
@@ -135,7 +139,8 @@ impl BrokerAccess {
         let _ = self.blank.set(Accepted { identity, server: PeerServer::Calls(server) });
     }
 
-    /// Accepts calls from brokers of the same cluster from now on. Only the first call has an effect.
+    /// Accepts calls from brokers of the same cluster from now on. Only the first call has an
+    /// effect.
     pub(in crate::server) fn serve_calls(
         &self,
         cluster: ClusterId,

@@ -1,8 +1,9 @@
 //! Lets brokers find each other at addresses that the metadata does not have yet.
 //!
-//! A broker registers new addresses with the controller, but voters that have all moved cannot elect one. So a broker announces its
-//! addresses to every broker that it can reach until it is registered. Each reply names all addresses that the other broker knows,
-//! and these get the next announcements. One address that works is therefore enough.
+//! A broker registers new addresses with the controller, but voters that have all moved cannot
+//! elect one. So a broker announces its addresses to every broker that it can reach until it is
+//! registered. Each reply names all addresses that the other broker knows, and these get the next
+//! announcements. One address that works is therefore enough.
 //!
 //! Announced addresses are only candidates: the handshake checks which broker answers there.
 
@@ -46,7 +47,8 @@ pub(in crate::server) struct Announcer {
 }
 
 impl Announcer {
-    /// Announces this broker whenever others may not know its addresses. Runs as long as the broker.
+    /// Announces this broker whenever others may not know its addresses. Runs as long as the
+    /// broker.
     pub(in crate::server) async fn run(&self) {
         let mut ticks = tokio::time::interval_at(Instant::now() + INTERVAL, INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -70,8 +72,9 @@ impl Announcer {
         }
     }
 
-    /// The addresses that get an announcement now. `named` come from the last replies. Once this broker is registered, the
-    /// metadata has its addresses; but a fenced broker may get no metadata until it finds the controller.
+    /// The addresses that get an announcement now. `named` come from the last replies. Once this
+    /// broker is registered, the metadata has its addresses; but a fenced broker may get no
+    /// metadata until it finds the controller.
     fn recipients(&self, named: HashSet<Address>) -> Vec<Address> {
         let image = self.links.image().filter(|it| it.metadata_version() >= OPERATIONS_SINCE);
         let Some(image) = image else { return Vec::new() };
@@ -91,7 +94,8 @@ impl Announcer {
         recipients
     }
 
-    /// Calls every broker behind an address. Returns the brokers that reply, each with the addresses that it knows.
+    /// Calls every broker behind an address. Returns the brokers that reply, each with the
+    /// addresses that it knows.
     async fn announce_at(&self, address: &Address) -> Vec<(BrokerId, Addresses)> {
         let resolved = resolve(&address.host, address.port, Instant::now() + ANSWER_MAX).await;
         let (credentials, deadline) = (&self.links.credentials(), Instant::now() + ANSWER_MAX);
@@ -109,8 +113,8 @@ impl Announcer {
         join_all(calls).await.into_iter().flatten().collect()
     }
 
-    /// Notes what each broker says about itself. Returns the addresses of other brokers, which may be outdated until these
-    /// brokers confirm them.
+    /// Notes what each broker says about itself. Returns the addresses of other brokers, which may
+    /// be outdated until these brokers confirm them.
     fn take_replies(&self, replies: Vec<(BrokerId, Addresses)>) -> Vec<Address> {
         let mut named = Vec::new();
         for (sender, known) in replies {

@@ -1,7 +1,8 @@
-//! Decides, on both sides of a connection between brokers, whether the other one belongs to the same cluster.
+//! Decides, on both sides of a connection between brokers, whether the other one belongs to the
+//! same cluster.
 //!
-//! Pure: tokens in, tokens out. The caller proves itself first. Otherwise anybody could call to get a proof, and guess the
-//! secret from it.
+//! Pure: tokens in, tokens out. The caller proves itself first. Otherwise anybody could call to get
+//! a proof, and guess the secret from it.
 
 use std::net::IpAddr;
 
@@ -50,8 +51,8 @@ pub(super) enum Distrust {
         /// The caller's cluster.
         caller: ClusterId,
     },
-    /// The caller has the secret, but its proof is meant for another broker: the address has changed hands, or somebody at
-    /// that broker's address has passed the proof on.
+    /// The caller has the secret, but its proof is meant for another broker: the address has
+    /// changed hands, or somebody at that broker's address has passed the proof on.
     #[error("broker {found} answers there, not broker {expected}")]
     OtherBroker { caller: PeerIdentity, expected: BrokerId, found: BrokerId },
 }
@@ -71,7 +72,8 @@ fn one_secret(offered: &str, wanted: &str) -> String {
 
 /// The side that was called.
 ///
-/// Silent -> greeted: the first token of the caller arrives. Greeted -> done: its second token is a valid proof.
+/// Silent -> greeted: the first token of the caller arrives. Greeted -> done: its second token is a
+/// valid proof.
 pub(super) struct Acceptor<'a> {
     /// The current secret, and then the previous one.
     secrets: &'a [ClusterSecret],

@@ -1,4 +1,5 @@
-//! Brokers without a cluster: each asks for the others at the addresses of `join`, and tells them its own plan.
+//! Brokers without a cluster: each asks for the others at the addresses of `join`, and tells them
+//! its own plan.
 
 use std::future::ready;
 use std::net::SocketAddr;
@@ -23,7 +24,8 @@ use crate::cluster::{
 use crate::config::Address;
 use crate::transport::PeerError;
 
-/// The time for a name of the list to be resolved, and for a broker to answer: five round trips on a slow network.
+/// The time for a name of the list to be resolved, and for a broker to answer: five round trips on
+/// a slow network.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// An entry of `join` with its addresses, or the reason why it has none.
@@ -40,7 +42,8 @@ impl PeerLinks {
         join_all(entries).await
     }
 
-    /// Asks for the broker at each address of `join`, at all of them at the same time. `entries` are those of [`Self::resolve_join`].
+    /// Asks for the broker at each address of `join`, at all of them at the same time. `entries`
+    /// are those of [`Self::resolve_join`].
     pub(in crate::server) async fn listed_brokers(
         &self,
         entries: &[ResolvedEntry],
@@ -100,7 +103,8 @@ async fn ask(
         Ok((PeerIdentity { incarnation, .. }, ClusterReply::WithoutCluster(plan))) => {
             ListedBroker::Blank { incarnation, plan }
         }
-        // A broker of the earlier release names no cluster if it has joined its cluster during the authentication.
+        // A broker of the earlier release names no cluster if it has joined its cluster during the
+        // authentication.
         Ok((PeerIdentity { cluster, broker, .. }, ClusterReply::Controller(view)))
             if cluster != ClusterId::NONE =>
         {

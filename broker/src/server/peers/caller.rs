@@ -17,7 +17,8 @@ pub(super) struct Caller<'a> {
 }
 
 impl<'a> Caller<'a> {
-    /// Begins to authenticate this broker to the one at `address`, which is `expected` according to the metadata.
+    /// Begins to authenticate this broker to the one at `address`, which is `expected` according to
+    /// the metadata.
     pub(super) fn new(
         secret: &'a ClusterSecret,
         address: IpAddr,
@@ -40,8 +41,8 @@ impl<'a> Caller<'a> {
     /// The second token, which responds to the broker's first one.
     pub(super) fn prove(&self, token: &Bytes) -> Result<(Hellos, AuthenticateRequest), Distrust> {
         let hellos = Hellos { caller: self.hello, broker: hello(token)?, binding: self.binding };
-        // Send the proof even to a broker of another cluster, so that it learns that its address belonged to a broker of this
-        // cluster.
+        // Send the proof even to a broker of another cluster, so that it learns that its address
+        // belonged to a broker of this cluster.
         let proof = self.secret.prove(Side::Caller, &hellos);
         Ok((hellos, self.request(Bytes::copy_from_slice(&proof))))
     }

@@ -15,10 +15,12 @@ use crate::config::TlsMode;
 const REACH_MAX: Duration = Duration::from_secs(3);
 
 impl PeerLinks {
-    /// Opens a stream to the address at which `broker` has proved its identity to this broker. Its address for clients may be
-    /// unreachable from here, or lead to another broker, as in a container.
+    /// Opens a stream to the address at which `broker` has proved its identity to this broker. Its
+    /// address for clients may be unreachable from here, or lead to another broker, as in a
+    /// container.
     ///
-    /// In the mode `mutual`, the stream has this broker's certificate if `may_show_certificate` is true.
+    /// In the mode `mutual`, the stream has this broker's certificate if `may_show_certificate` is
+    /// true.
     pub(in crate::server) async fn open_for_client(
         &self,
         broker: BrokerId,

@@ -1,7 +1,8 @@
-//! An open connection to another broker. Requests leave in the order of the calls; responses arrive in any order.
+//! An open connection to another broker. Requests leave in the order of the calls; responses arrive
+//! in any order.
 //!
-//! A late response does not end a connection, because it may wait for a disk. Only silence does: a connection for calls
-//! pings the other broker while no bytes arrive.
+//! A late response does not end a connection, because it may wait for a disk. Only silence does: a
+//! connection for calls pings the other broker while no bytes arrive.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -22,13 +23,15 @@ use super::versions::Versions;
 use crate::cluster::ClusterCall;
 use crate::transport::PeerError;
 
-/// Requests in flight, unless a link allows more. Brokers of earlier releases read no more than that.
+/// Requests in flight, unless a link allows more. Brokers of earlier releases read no more than
+/// that.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
 
 /// The time for the answer to a ping, beyond two round trips. The checks round it up.
 const PING_TIMEOUT: Duration = Duration::from_millis(700);
 
-/// The interval of checks whether bytes have arrived. If none have while calls wait, a ping is sent.
+/// The interval of checks whether bytes have arrived. If none have while calls wait, a ping is
+/// sent.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The time after which an idle connection is pinged, which also keeps it open.
@@ -56,8 +59,8 @@ pub(super) struct PeerConnection {
     name: String,
     in_flight: Arc<Semaphore>,
     calls: Arc<Calls>,
-    /// An unused second connection to the same broker, for the next transfer. Without pings it is trusted only as long as
-    /// this one.
+    /// An unused second connection to the same broker, for the next transfer. Without pings it is
+    /// trusted only as long as this one.
     spare: Mutex<Option<Box<Self>>>,
 }
 
@@ -94,7 +97,8 @@ struct State {
 #[derive(Debug)]
 struct Call {
     answer: oneshot::Sender<(ResponseHeader, Reader)>,
-    /// Held until the response arrives, even if the caller has given up: the other broker still works on the request.
+    /// Held until the response arrives, even if the caller has given up: the other broker still
+    /// works on the request.
     _in_flight: OwnedSemaphorePermit,
 }
 
@@ -107,7 +111,8 @@ struct Sent {
 }
 
 impl PeerConnection {
-    /// Creates a connection whose two sides have accepted each other, and the driver that the caller must spawn.
+    /// Creates a connection whose two sides have accepted each other, and the driver that the
+    /// caller must spawn.
     pub(super) fn new(peer: Peer, stream: Stream, frames: FrameReader) -> (Self, Driver) {
         let name = format!("broker {} at {}", peer.identity.broker, peer.address);
         let (sender, requests) = mpsc::unbounded_channel();
@@ -170,8 +175,9 @@ impl PeerConnection {
         }
     }
 
-    /// Like [`call`](Self::call), on a connection that carries nothing else. `deadline` and `give_up` end only the wait for
-    /// the first byte of the response. The rest may take as long as bytes arrive.
+    /// Like [`call`](Self::call), on a connection that carries nothing else. `deadline` and
+    /// `give_up` end only the wait for the first byte of the response. The rest may take as long as
+    /// bytes arrive.
     pub(super) async fn transfer<R: Request>(
         &self,
         request: &R,
@@ -299,8 +305,9 @@ impl Calls {
         }
     }
 
-    /// Pings the other broker while nothing arrives, and returns if nothing arrives after a ping either. Counts checks and
-    /// not time, so that a pause of this process is no silence of the other one.
+    /// Pings the other broker while nothing arrives, and returns if nothing arrives after a ping
+    /// either. Counts checks and not time, so that a pause of this process is no silence of the
+    /// other one.
     async fn until_silent(&self) {
         let (mut reads, mut quiet, mut pinged) = (0, Duration::ZERO, None);
         while pinged.is_none_or(|pinged: Duration| quiet < pinged + self.ping_timeout()) {

@@ -1,4 +1,5 @@
-//! Connects to one address of another broker, with TLS if the settings ask for it, and sends the first requests.
+//! Connects to one address of another broker, with TLS if the settings ask for it, and sends the
+//! first requests.
 
 use std::io;
 use std::net::SocketAddr;
@@ -26,7 +27,8 @@ use crate::server::handshake::METADATA_VERSION_FEATURE;
 use crate::server::tls::TlsConnector;
 use crate::transport::{end_when_cut, prepare};
 
-/// The time for each step at one address: connecting, TLS, the handshake, and the authentication, which takes two round trips.
+/// The time for each step at one address: connecting, TLS, the handshake, and the authentication,
+/// which takes two round trips.
 pub(super) const ADDRESS_MAX: Duration = Duration::from_secs(2);
 
 /// An attempt to connect to one address.
@@ -60,9 +62,9 @@ impl Dialed {
 impl Dialing<'_> {
     /// Connects and performs the handshake.
     ///
-    /// The secret makes a broker, so this broker shows its certificate only if one of the two sides has the mode `mutual`:
-    /// certificates of public CAs are not valid for clients. Only `optional` falls back to plain TCP, and only to a broker
-    /// that has no TLS.
+    /// The secret makes a broker, so this broker shows its certificate only if one of the two sides
+    /// has the mode `mutual`: certificates of public CAs are not valid for clients. Only `optional`
+    /// falls back to plain TCP, and only to a broker that has no TLS.
     pub(super) async fn dial(self) -> Result<Dialed, Failed> {
         let Some(tls) = self.tls else { return self.attempt(None).await };
         let config = |with_certificate| tls.config(with_certificate).map(Some).map_err(Box::new);
@@ -74,8 +76,9 @@ impl Dialing<'_> {
             Cause::CertificateRequired => self.attempt(config(true)?).await,
             cause @ (Cause::NotTls | Cause::Closed) if tls.mode() == TlsMode::Optional => {
                 let plain = self.attempt(None).await;
-                // Releases without TLS just close the connection, but later releases respond to TLS, if only with a refusal.
-                // If such a broker has closed the connection, it had another reason, such as its restart.
+                // Releases without TLS just close the connection, but later releases respond to
+                // TLS, if only with a refusal. If such a broker has closed the connection, it had
+                // another reason, such as its restart.
                 let may_have_tls = match &plain {
                     Ok(dialed) => cause == Cause::Closed && dialed.metadata_version().is_some(),
                     Err(Failed::Refused(refusal)) => refusal.code == ErrorCode::TlsRequired,
@@ -147,7 +150,8 @@ impl FirstCalls {
             Failed::Refused(error) if error.code == ErrorCode::MalformedRequest => {
                 Failed::OldRelease(error.message)
             }
-            // Unless TLS has failed, the first bytes are no valid frame length: another protocol has responded.
+            // Unless TLS has failed, the first bytes are no valid frame length: another protocol
+            // has responded.
             Failed::Io(error) if error.kind() == io::ErrorKind::InvalidData => {
                 HandshakeError::within(&error).map_or(Failed::NoBroker, Failed::Tls)
             }
@@ -165,7 +169,8 @@ impl FirstCalls {
         match self.send(&proof).await {
             Ok(answer) => Ok(caller.accept(&hellos, &answer.token)?),
             Err(refused) => {
-                // If the clusters differ, that is the reason, and a clearer one than the other's message.
+                // If the clusters differ, that is the reason, and a clearer one than the other's
+                // message.
                 hellos.check_clusters()?;
                 Err(refused)
             }

@@ -24,7 +24,8 @@ const GREETING_MAX: Duration = Duration::from_secs(2);
 pub(in crate::server) const REACH_MAX: Duration = Duration::from_millis(1_500);
 
 impl PeerLinks {
-    /// Opens a connection to `broker`, if it responds. Both sides then exchange how often the cluster was recovered.
+    /// Opens a connection to `broker`, if it responds. Both sides then exchange how often the
+    /// cluster was recovered.
     pub(in crate::server) async fn greet(&self, broker: BrokerId) {
         let (peer, candidates) = (format!("broker {broker}"), self.known(broker));
         let (credentials, deadline) = (self.credentials(), Instant::now() + GREETING_MAX);
@@ -33,8 +34,8 @@ impl PeerLinks {
     }
 }
 
-/// Asks each other broker what it knows of the controller, on behalf of broker `caller`, which has not started and has the
-/// metadata `image`. `within` does not include the round trips.
+/// Asks each other broker what it knows of the controller, on behalf of broker `caller`, which has
+/// not started and has the metadata `image`. `within` does not include the round trips.
 pub(in crate::server) async fn ask_others(
     security: &PeerSecurity,
     image: &Image,
@@ -99,7 +100,8 @@ async fn ask(
     called.map(|(_, reply)| reply)
 }
 
-/// The time in which the broker answers a probe, which it does even while it starts. Zero if it does not.
+/// The time in which the broker answers a probe, which it does even while it starts. Zero if it
+/// does not.
 async fn probe_time(broker: &Broker, caller: &Credentials) -> Duration {
     let (began, mut probes) = (Instant::now(), FuturesUnordered::new());
     probes.extend(broker.endpoints.iter().map(|at| probe(at, caller, began + REACH_MAX)));
@@ -111,7 +113,8 @@ async fn probe_time(broker: &Broker, caller: &Credentials) -> Duration {
     Duration::ZERO
 }
 
-/// Sends a call to the first of `candidates` that accepts this broker. Returns the broker and its reply.
+/// Sends a call to the first of `candidates` that accepts this broker. Returns the broker and its
+/// reply.
 pub(super) async fn call_once(
     peer: &str,
     candidates: &[Candidate],

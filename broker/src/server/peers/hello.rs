@@ -23,14 +23,15 @@ pub(crate) struct PeerIdentity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     pub(super) identity: PeerIdentity,
-    /// The broker that the caller expects at this address according to its metadata; [`BrokerId::NONE`] if the address
-    /// comes from elsewhere, such as a `join` list.
+    /// The broker that the caller expects at this address according to its metadata;
+    /// [`BrokerId::NONE`] if the address comes from elsewhere, such as a `join` list.
     pub(super) expected: BrokerId,
     /// Makes the proofs of each connection unique.
     nonce: Uuid,
 }
 
-/// Ties proofs to one TLS connection and its purpose, so that nobody can pass them on to another connection.
+/// Ties proofs to one TLS connection and its purpose, so that nobody can pass them on to another
+/// connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Binding {
     purpose: Purpose,

@@ -1,6 +1,7 @@
 //! Sends the fetches of this broker's follower replicas, over one connection for each lane.
 //!
-//! A connection is opened by its first request, and closed by the leader after a minute without any.
+//! A connection is opened by its first request, and closed by the leader after a minute without
+//! any.
 
 use std::sync::Arc;
 use std::time::Duration;

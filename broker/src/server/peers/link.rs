@@ -16,8 +16,8 @@ use super::open::{Candidate, Credentials, open};
 use crate::base::{Pauses, Tasks};
 use crate::transport::PeerError;
 
-/// The time for opening a connection. That takes a lookup and four round trips, and many calls must be answered sooner, so
-/// it continues after the call that began it has ended.
+/// The time for opening a connection. That takes a lookup and four round trips, and many calls must
+/// be answered sooner, so it continues after the call that began it has ended.
 const OPENING_MAX: Duration = Duration::from_secs(4);
 
 /// The longest pause is the longest delay until a returned broker is found.
@@ -71,9 +71,11 @@ impl Link {
         self.state.locked().connection.clone().filter(|connection| connection.is_open())
     }
 
-    /// Returns the open connection, or a new one to the first of `candidates` that accepts this broker.
+    /// Returns the open connection, or a new one to the first of `candidates` that accepts this
+    /// broker.
     ///
-    /// After a failure, the call waits for the next attempt, so frequent calls cause no additional attempts.
+    /// After a failure, the call waits for the next attempt, so frequent calls cause no additional
+    /// attempts.
     pub(super) async fn connection(
         &self,
         credentials: Credentials,
@@ -111,7 +113,8 @@ impl Link {
         }
     }
 
-    /// The running attempt, or a new one on the link's own runtime, where the task of the connection stays.
+    /// The running attempt, or a new one on the link's own runtime, where the task of the
+    /// connection stays.
     fn attempt(&self, credentials: Credentials, candidates: Vec<Candidate>) -> Attempt {
         let mut state = self.state.locked();
         if let Some(connection) = state.connection.take_if(|connection| !connection.is_open()) {
@@ -173,7 +176,8 @@ impl Link {
     }
 }
 
-/// The pause after `count` further failures. `random`, from 0 to 1, keeps several brokers from calling at the same time.
+/// The pause after `count` further failures. `random`, from 0 to 1, keeps several brokers from
+/// calling at the same time.
 fn pause(count: u32, random: f64) -> Duration {
     PAUSES.after(count).mul_f64(0.5 + random / 2.0)
 }

@@ -59,7 +59,8 @@ pub(in crate::server) struct PeerLinks {
     pub(super) referral: Mutex<Vec<Candidate>>,
     /// The controller according to the metadata at the last call.
     named: Mutex<BrokerId>,
-    /// The last broker that was asked and did not know the controller. It is asked again after all others.
+    /// The last broker that was asked and did not know the controller. It is asked again after all
+    /// others.
     clueless: Mutex<BrokerId>,
     /// Links to the leaders that this broker follows.
     pub(super) leaders: Mutex<HashMap<(BrokerId, FetchLane), Arc<Link>>>,
@@ -102,12 +103,14 @@ impl PeerLinks {
         *identity = PeerIdentity { cluster, broker, ..*identity };
     }
 
-    /// Sets the source of the metadata, which contains the addresses of the brokers. Only the first call has an effect.
+    /// Sets the source of the metadata, which contains the addresses of the brokers. Only the first
+    /// call has an effect.
     pub(in crate::server) fn follow(&self, images: watch::Receiver<Arc<Image>>) {
         let _ = self.images.set(images);
     }
 
-    /// Adds addresses that are asked for the controller after all others. Only the first call has an effect.
+    /// Adds addresses that are asked for the controller after all others. Only the first call has
+    /// an effect.
     pub(in crate::server) fn remember(&self, peers: Vec<Address>) {
         drop(self.remembered.set(peers));
     }
@@ -142,7 +145,8 @@ impl PeerLinks {
         if let Some(image) = self.image() {
             let clueless = *self.clueless.locked();
             let mut others: Vec<_> = image.brokers().filter(|broker| broker.id != own).collect();
-            // Voters learn of the next controller by themselves, other brokers only from the controller.
+            // Voters learn of the next controller by themselves, other brokers only from the
+            // controller.
             let is_no_voter = |id| image.voters().of(id).is_none();
             others.sort_by_key(|broker| (broker.id == clueless, is_no_voter(broker.id)));
             let others = others.into_iter();
@@ -153,7 +157,8 @@ impl PeerLinks {
         candidates
     }
 
-    /// Asks `broker` first for the controller from now on, and drops the connection to the previous one.
+    /// Asks `broker` first for the controller from now on, and drops the connection to the previous
+    /// one.
     pub(in crate::server) fn refer_to(&self, broker: BrokerId) {
         *self.referral.locked() = self.known(broker);
         self.controller.reset(self.open_to(broker));
@@ -178,7 +183,8 @@ impl PeerLinks {
         self.controller.connection(self.credentials(), || self.controllers(), deadline).await
     }
 
-    /// Turns to the next controller once the metadata names it. The former one may only be suspended, and keep its connection.
+    /// Turns to the next controller once the metadata names it. The former one may only be
+    /// suspended, and keep its connection.
     fn follow_controller(&self) {
         let Some(named) = self.image().map(|image| image.controller()) else { return };
         let former = {

@@ -1,7 +1,7 @@
 //! Connections between brokers, in both directions.
 //!
-//! Owns their authentication, limits and reconnecting. The limits for clients do not apply to them. Calls and records use
-//! separate connections.
+//! Owns their authentication, limits and reconnecting. The limits for clients do not apply to them.
+//! Calls and records use separate connections.
 
 mod accept;
 mod access;

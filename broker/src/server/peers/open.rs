@@ -19,7 +19,8 @@ use super::security::PeerSecurity;
 use super::versions::Versions;
 use crate::transport::PeerError;
 
-/// The largest response in bytes. Fetches ask for less, but a single batch is sent whole, however large it is.
+/// The largest response in bytes. Fetches ask for less, but a single batch is sent whole, however
+/// large it is.
 const ANSWER_BYTES_MAX: usize = 512 * 1024 * 1024;
 
 /// After this time without a response, the next address is tried in parallel.
@@ -68,7 +69,8 @@ pub(super) struct Opening<'a> {
     pub(super) deadline: Instant,
 }
 
-/// Connects to the first of `candidates` that accepts this broker. `peer` describes the wanted broker in messages.
+/// Connects to the first of `candidates` that accepts this broker. `peer` describes the wanted
+/// broker in messages.
 pub(super) async fn open(
     peer: &str,
     candidates: &[Candidate],
@@ -144,7 +146,8 @@ impl Opening<'_> {
         Ok(PeerConnection::new(peer, stream, frames))
     }
 
-    /// Connects, and tries each secret whose mechanism the other broker offers. A refused secret ends its connection.
+    /// Connects, and tries each secret whose mechanism the other broker offers. A refused secret
+    /// ends its connection.
     async fn authenticate(
         self,
         dialing: Dialing<'_>,
@@ -158,7 +161,8 @@ impl Opening<'_> {
         offered
             .retain(|secret| dialed.response.mechanisms.iter().any(|it| it == secret.mechanism()));
         loop {
-            // Without a common mechanism, the other broker responds with the reason and logs it, too.
+            // Without a common mechanism, the other broker responds with the reason and logs it,
+            // too.
             let secret = offered.pop().unwrap_or(&secrets[0]);
             let binding = Binding::of(self.purpose, dialed.calls.stream.channel_binding());
             let caller = Caller::new(secret, dialing.address.ip(), *identity, expected, binding)?;
@@ -172,8 +176,8 @@ impl Opening<'_> {
     }
 }
 
-/// Returns the first success. The next attempt begins when an earlier one has failed, or when the last one has not ended for
-/// a while: its address may be behind a firewall.
+/// Returns the first success. The next attempt begins when an earlier one has failed, or when the
+/// last one has not ended for a while: its address may be behind a firewall.
 async fn first_opened<F: Future<Output = Opened>>(attempts: Vec<F>) -> Opened {
     let (mut left, mut running) = (attempts.into_iter(), FuturesUnordered::new());
     let mut refusals = Vec::new();

@@ -34,7 +34,8 @@ pub(super) async fn probe_address(
     let ask = async { dialing.dial().await?.calls.send(&ProbeRequest {}).await };
     match timeout_at(deadline, ask).await {
         Ok(Ok(response)) => Probed::Incarnation(response.incarnation),
-        // No process listens there. Any other failure, also of TLS, may come from a broker that runs.
+        // No process listens there. Any other failure, also of TLS, may come from a broker that
+        // runs.
         Ok(Err(Failed::Io(error))) if error.kind() == io::ErrorKind::ConnectionRefused => {
             Probed::Refused
         }

@@ -1,7 +1,8 @@
 //! Finds the addresses of host names, also while the name servers are slow or fail.
 //!
-//! Each request starts a lookup of its name, unless one is running, so that changed addresses are found at once. A lookup
-//! has a thread of its own and outlives the request. Until it succeeds, the last good addresses are used.
+//! Each request starts a lookup of its name, unless one is running, so that changed addresses are
+//! found at once. A lookup has a thread of its own and outlives the request. Until it succeeds, the
+//! last good addresses are used.
 
 use std::collections::HashMap;
 use std::io;
@@ -78,7 +79,8 @@ impl Resolver {
         Self { lookup: Arc::new(lookup), names: Mutex::default() }
     }
 
-    /// All addresses of a host. Waits until `deadline` only if no lookup of the name has succeeded yet.
+    /// All addresses of a host. Waits until `deadline` only if no lookup of the name has succeeded
+    /// yet.
     pub(super) async fn resolve(
         &self,
         host: &str,
@@ -117,7 +119,8 @@ impl Resolver {
         }
     }
 
-    /// Starts a lookup unless one is running. Returns the name, and the number of lookups before that one.
+    /// Starts a lookup unless one is running. Returns the name, and the number of lookups before
+    /// that one.
     fn begin(&self, host: &str) -> (watch::Receiver<Name>, u64) {
         let mut names = self.names.locked();
         if names.len() >= NAMES_MAX {

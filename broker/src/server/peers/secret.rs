@@ -90,7 +90,8 @@ impl ClusterSecret {
         self.key.is_some()
     }
 
-    /// Whether this broker may connect to one at `address`: without a secret, only on the same machine.
+    /// Whether this broker may connect to one at `address`: without a secret, only on the same
+    /// machine.
     pub(super) fn covers(&self, address: &IpAddr) -> bool {
         // IPv6 listeners show IPv4 callers as mapped addresses.
         self.is_set() || address.to_canonical().is_loopback()
@@ -134,7 +135,8 @@ impl ClusterSecret {
 
 const PROOF_BYTES: usize = 32;
 
-/// The side that proves itself. The proofs of the two sides differ, so that neither can be sent back to its sender.
+/// The side that proves itself. The proofs of the two sides differ, so that neither can be sent
+/// back to its sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Caller,

@@ -1,7 +1,7 @@
 //! Sends the calls of transactions and queues, over a connection of their own to each broker.
 //!
-//! A permit waits for markers, and a marker waits for replication. On the connection of a follower, such calls could take
-//! all slots, and keep out the fetch for which they wait.
+//! A permit waits for markers, and a marker waits for replication. On the connection of a follower,
+//! such calls could take all slots, and keep out the fetch for which they wait.
 
 use std::time::Duration;
 

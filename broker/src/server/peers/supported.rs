@@ -1,6 +1,8 @@
-//! Finds the metadata versions that the brokers of the `join` list support, before they have a cluster to register with.
+//! Finds the metadata versions that the brokers of the `join` list support, before they have a
+//! cluster to register with.
 //!
-//! A broker names its highest version as a feature in its response to the handshake. Earlier releases name none.
+//! A broker names its highest version as a feature in its response to the handshake. Earlier
+//! releases name none.
 
 use std::time::Duration;
 
@@ -16,11 +18,13 @@ use super::security::PeerSecurity;
 use crate::cluster::{METADATA_VERSION, QUORUM_SINCE};
 use crate::config::Address;
 
-/// The time for the brokers to answer. They have just answered another call, so they rarely need more than a round trip.
+/// The time for the brokers to answer. They have just answered another call, so they rarely need
+/// more than a round trip.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
-/// The highest version that this broker and all listed brokers support. A broker that does not answer counts as one of an
-/// earlier release, because the version can be raised later, but never lowered.
+/// The highest version that this broker and all listed brokers support. A broker that does not
+/// answer counts as one of an earlier release, because the version can be raised later, but never
+/// lowered.
 pub(in crate::server) async fn metadata_version_of_all(
     listed: &[Address],
     security: &PeerSecurity,

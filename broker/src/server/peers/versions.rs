@@ -2,8 +2,9 @@
 
 use thalweg_protocol::native::{Api, ApiRange};
 
-/// The requests without which two brokers do not accept each other. Earlier releases demand version 0 of each. This list never
-/// grows: a later request is optional, and is sent only once the metadata version shows that all brokers know it.
+/// The requests without which two brokers do not accept each other. Earlier releases demand version
+/// 0 of each. This list never grows: a later request is optional, and is sent only once the
+/// metadata version shows that all brokers know it.
 const REQUIRED: [Api; 5] =
     [Api::ReplicaFetch, Api::ReplicaSynced, Api::ClusterCall, Api::Probe, Api::ReplicaRead];
 
@@ -43,8 +44,8 @@ impl Versions {
         apis.filter_map(version).collect::<Result<_, _>>().map(Self)
     }
 
-    /// The version for requests of kind `api`. Earlier releases answer `list_offsets` without announcing it, in its first
-    /// version.
+    /// The version for requests of kind `api`. Earlier releases answer `list_offsets` without
+    /// announcing it, in its first version.
     pub(super) fn of(&self, api: Api) -> u16 {
         let version = self.0.iter().find(|(known, _)| *known == api);
         version.map_or(api.range().version_min, |(_, version)| *version)

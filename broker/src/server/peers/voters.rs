@@ -1,7 +1,8 @@
 //! Calls certain brokers, whoever the controller is, and carries the messages between voters.
 //!
-//! The connections to the voters stay open, so that an election, and the turn to its winner, need no lookup and no handshake.
-//! Other connections end when they are unused: else each broker would ping every other broker.
+//! The connections to the voters stay open, so that an election, and the turn to its winner, need
+//! no lookup and no handshake. Other connections end when they are unused: else each broker would
+//! ping every other broker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +32,8 @@ const UNUSED_MAX: Duration = Duration::from_secs(5);
 const NEAR_ROUND_TRIP_MAX: Duration = Duration::from_millis(150);
 
 impl PeerLinks {
-    /// Keeps connections to all voters open, and the addresses of all brokers at hand. Runs as long as the broker.
+    /// Keeps connections to all voters open, and the addresses of all brokers at hand. Runs as long
+    /// as the broker.
     pub(in crate::server) async fn keep_connected(&self) {
         let mut ticks = tokio::time::interval(RECONNECT_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

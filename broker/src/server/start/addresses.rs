@@ -1,4 +1,5 @@
-//! Makes this broker's addresses known to the others, and refuses or reports addresses that nobody can use.
+//! Makes this broker's addresses known to the others, and refuses or reports addresses that nobody
+//! can use.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -19,7 +20,8 @@ use crate::server::peers::{AnnouncementService, Announcer, PeerLinks};
 const ADDRESSES: &str = "addresses";
 
 impl Listening {
-    /// Announces this broker's addresses from now on, and replies to the announcements of others even before it is registered.
+    /// Announces this broker's addresses from now on, and replies to the announcements of others
+    /// even before it is registered.
     pub(super) fn announce(&self, links: &Arc<PeerLinks>, cluster: ClusterId, broker: BrokerId) {
         links.set_identity(cluster, broker);
         let server = self.call_server(links, broker, None);
@@ -46,7 +48,8 @@ impl Listening {
     }
 }
 
-/// Names the problems with this broker's addresses in the log and in `/readyz`, while they last. The broker remains ready.
+/// Names the problems with this broker's addresses in the log and in `/readyz`, while they last.
+/// The broker remains ready.
 pub(super) async fn report_problems(
     metadata: MetadataHandle,
     broker: BrokerId,
@@ -71,8 +74,9 @@ pub(super) async fn report_problems(
     }
 }
 
-/// Refuses a new broker that only its own machine can reach, if one of the brokers to join is on another machine. It would get
-/// replicas and coordinators that neither clients nor brokers can use.
+/// Refuses a new broker that only its own machine can reach, if one of the brokers to join is on
+/// another machine. It would get replicas and coordinators that neither clients nor brokers can
+/// use.
 pub(super) fn check_reachable(
     sockets: &Sockets,
     join: impl IntoIterator<Item = SocketAddr>,

@@ -12,13 +12,14 @@ use crate::cluster::{
 };
 use crate::server::peers::{REACH_MAX, ask_one, ask_others};
 
-/// The time for other brokers to answer, beyond the round trips. Those that are starting, too, do not answer.
+/// The time for other brokers to answer, beyond the round trips. Those that are starting, too, do
+/// not answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Joining<'_> {
-    /// Checks that no other process uses this metadata. One may do so if the cluster was recovered without this broker, or
-    /// if this data is a copy of that of a running broker. Two controllers would split the cluster. A cluster of one broker
-    /// cannot be split, so it needs no check.
+    /// Checks that no other process uses this metadata. One may do so if the cluster was recovered
+    /// without this broker, or if this data is a copy of that of a running broker. Two controllers
+    /// would split the cluster. A cluster of one broker cannot be split, so it needs no check.
     pub(super) fn check_others(&self, image: &Image, broker: BrokerId) -> Result<(), StartError> {
         if image.brokers().len() == 1 {
             return Ok(());
@@ -29,8 +30,9 @@ impl Joining<'_> {
         }
     }
 
-    /// Checks that this voter may go on with its vote. Returns false if it has given it up, because its disk is an older copy:
-    /// it has confirmed entries that it no longer has, and could help to elect a controller that lacks them.
+    /// Checks that this voter may go on with its vote. Returns false if it has given it up, because
+    /// its disk is an older copy: it has confirmed entries that it no longer has, and could help to
+    /// elect a controller that lacks them.
     pub(super) fn keeps_vote(&self, image: &Image, broker: BrokerId) -> Result<bool, StartError> {
         // Older metadata than this broker's may name a mark that it has dropped since.
         let Some((by, last)) = self.broker_ahead(image, broker)? else { return Ok(true) };
@@ -48,8 +50,8 @@ impl Joining<'_> {
         Ok(false)
     }
 
-    /// The broker with the most metadata and its last entry, if it has more than this one. Fails if this broker is running
-    /// already, or if the cluster was recovered without it.
+    /// The broker with the most metadata and its last entry, if it has more than this one. Fails if
+    /// this broker is running already, or if the cluster was recovered without it.
     fn broker_ahead(
         &self,
         image: &Image,
@@ -60,7 +62,8 @@ impl Joining<'_> {
         Ok(ends.max_by_key(|(_, last)| *last).filter(|(_, last)| *last > image.index()))
     }
 
-    /// Whether broker `by` knows of a later start of this broker than the disk with the metadata does.
+    /// Whether broker `by` knows of a later start of this broker than the disk with the metadata
+    /// does.
     fn is_older_copy(&self, image: &Image, broker: BrokerId, by: BrokerId) -> bool {
         let Some((dir, other)) = self.directories.first().zip(image.broker(by)) else {
             return false;
@@ -71,7 +74,8 @@ impl Joining<'_> {
         matches!(self.listening.control.block_on(asked), Ok(ClusterReply::OlderCopy(true)))
     }
 
-    /// Asks the other brokers for their view of the cluster. Fails if it was recovered without this broker.
+    /// Asks the other brokers for their view of the cluster. Fails if it was recovered without this
+    /// broker.
     fn ask_others(
         &self,
         image: &Image,
@@ -87,11 +91,13 @@ impl Joining<'_> {
             }
             return Err(IdentityError::Recovered { cluster: image.cluster() }.into());
         }
-        // A copy from before the recovery may have more entries: its broker could not take part in the recovery.
+        // A copy from before the recovery may have more entries: its broker could not take part in
+        // the recovery.
         Ok(views.into_iter().filter(|(_, view)| view.recovery == image.recovery()).collect())
     }
 
-    /// Checks that the registered start of this broker has ended. It may run if this data is a copy of its data.
+    /// Checks that the registered start of this broker has ended. It may run if this data is a copy
+    /// of its data.
     fn check_former_start(&self, image: &Image, broker: BrokerId) -> Result<(), StartError> {
         let Some(former) = image.broker(broker) else { return Ok(()) };
         let probed = probe_broker(self.links.as_ref(), former, REACH_MAX);

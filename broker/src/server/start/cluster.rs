@@ -1,4 +1,5 @@
-//! Keeps a registered broker in its cluster: handles calls of other brokers, copies the metadata, sends heartbeats.
+//! Keeps a registered broker in its cluster: handles calls of other brokers, copies the metadata,
+//! sends heartbeats.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +44,8 @@ impl Listening {
 }
 
 impl Parts {
-    /// Handles calls of other brokers, as the controller or by naming it. Keeps this broker in its cluster.
+    /// Handles calls of other brokers, as the controller or by naming it. Keeps this broker in its
+    /// cluster.
     pub(super) fn join_cluster(&self, vitals: Arc<Vitals>) -> Arc<Heartbeats> {
         let service = Arc::clone(&self.membership.service);
         let (watching, stop) = (Arc::clone(&service), self.listening.stop.clone());
@@ -78,7 +80,8 @@ impl Parts {
         supervised(metrics).spawn("balancer", control.handle(), balance);
     }
 
-    /// Reserves producer ids while the controller answers, so that new producers do not depend on it later.
+    /// Reserves producer ids while the controller answers, so that new producers do not depend on
+    /// it later.
     fn reserve_producer_ids(&self) {
         let (metadata, stop) = (self.membership.metadata.clone(), self.listening.stop.clone());
         let reserve = async move {
@@ -92,8 +95,9 @@ impl Parts {
         supervised(&self.listening.metrics).spawn("producer ids", control, reserve);
     }
 
-    /// Retires this broker if brokers of another cluster take it for one of theirs, unless it may go on. Its log directories
-    /// remember that, so that it does not serve clients again for a moment after each restart.
+    /// Retires this broker if brokers of another cluster take it for one of theirs, unless it may
+    /// go on. Its log directories remember that, so that it does not serve clients again for a
+    /// moment after each restart.
     fn watch_other_clusters(&self, mut others: watch::Receiver<Option<ClusterId>>) {
         let (metadata, retire) = (self.membership.metadata.clone(), self.retire());
         let (stop, control) = (self.listening.stop.clone(), self.listening.control.handle());
@@ -155,7 +159,8 @@ impl Parts {
         heartbeats
     }
 
-    /// Copies the metadata while this broker neither keeps it nor votes. Cancels `follows` if that is no longer possible.
+    /// Copies the metadata while this broker neither keeps it nor votes. Cancels `follows` if that
+    /// is no longer possible.
     fn copy_metadata(&self, controller: Arc<dyn ControllerLink>, follows: CancellationToken) {
         let (metadata, stop) = (self.membership.metadata.clone(), self.listening.stop.clone());
         let readiness = self.listening.readiness.clone();
@@ -184,8 +189,8 @@ impl Parts {
         );
     }
 
-    /// Called when the logs are open. Serves followers, and has the controller let this broker lead, now and after each time
-    /// that it was fenced.
+    /// Called when the logs are open. Serves followers, and has the controller let this broker
+    /// lead, now and after each time that it was fenced.
     pub(super) fn serve_followers(&self, coordinator: Coordinator) -> Arc<LeaderSessions> {
         let Listening { brokers, clock, stop, .. } = &self.listening;
         let sessions = Arc::new(LeaderSessions::new(Arc::clone(&self.table)));

@@ -48,7 +48,8 @@ pub(super) fn open_directories(
     config: &BrokerConfig,
     open_files: Arc<OpenFiles>,
 ) -> Result<Vec<Arc<LogDir>>, StartError> {
-    // Check all directories first, so that a start with Kafka's settings leaves no trace in any of them.
+    // Check all directories first, so that a start with Kafka's settings leaves no trace in any of
+    // them.
     if let Some(dir) = config.data_dirs.iter().find(|dir| is_kafkas(&**fs, dir)) {
         return Err(StartError::KafkasDirectory(dir.clone()));
     }
@@ -119,8 +120,8 @@ fn log_replay(dir: &LogDir) {
     }
 }
 
-/// Whether Kafka has formatted a directory. Its `meta.properties` names the broker, and has neither our heading nor a
-/// checksum; a damaged file of Thalweg has at least one of the two.
+/// Whether Kafka has formatted a directory. Its `meta.properties` names the broker, and has neither
+/// our heading nor a checksum; a damaged file of Thalweg has at least one of the two.
 fn is_kafkas(fs: &dyn FileSystem, dir: &Path) -> bool {
     const BYTES_MAX: usize = 4096;
     fs.read_small(&dir.join("meta.properties"), BYTES_MAX).is_ok_and(|bytes| {

@@ -73,7 +73,8 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// Whether another process uses one of the ports or folders, so that the broker could start elsewhere.
+    /// Whether another process uses one of the ports or folders, so that the broker could start
+    /// elsewhere.
     pub fn is_taken(&self) -> bool {
         match self {
             Self::Listen { source, .. } => source.kind() == io::ErrorKind::AddrInUse,

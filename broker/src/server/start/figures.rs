@@ -13,7 +13,8 @@ use crate::server::capacity::limits::Limits;
 
 /// Computes the metrics of directories, partitions and topics for each rendering.
 pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metrics: &Arc<Metrics>) {
-    // Weak references, because the metrics must keep neither the broker nor the thread of its metadata alive.
+    // Weak references, because the metrics must keep neither the broker nor the thread of its
+    // metadata alive.
     let (table, counts) = (Arc::downgrade(table), Arc::downgrade(metrics));
     let (image, queue) = (metadata.subscribe(), metadata.queue());
     metrics.before_render(move || {

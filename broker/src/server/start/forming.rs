@@ -1,4 +1,5 @@
-//! Finds the cluster of a broker without one at the addresses of `join`, or forms a new one with the brokers there.
+//! Finds the cluster of a broker without one at the addresses of `join`, or forms a new one with
+//! the brokers there.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,13 +26,16 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// The interval in which the reason for waiting is logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A new reason is logged once it has lasted for this time. Reasons change quickly while the brokers find each other.
+/// A new reason is logged once it has lasted for this time. Reasons change quickly while the
+/// brokers find each other.
 const NEW_REASON_MIN: Duration = Duration::from_secs(1);
 
-/// The time for which a broker waits for the names of `join` to get their addresses, before [`JOIN_PATIENCE`] begins.
+/// The time for which a broker waits for the names of `join` to get their addresses, before
+/// [`JOIN_PATIENCE`] begins.
 const NAMES_PATIENCE: Duration = Duration::from_mins(10);
 
-/// The role of a starting broker, and the number of brokers in its `join` list if its cluster may still lack some of them, else 0.
+/// The role of a starting broker, and the number of brokers in its `join` list if its cluster may
+/// still lack some of them, else 0.
 type RoleAndListed = (StartRole, usize);
 
 impl Joining<'_> {
@@ -137,7 +141,8 @@ impl Joining<'_> {
         }
     }
 
-    /// Tells `plan` and its later values to other brokers without a cluster, until this one belongs to a cluster.
+    /// Tells `plan` and its later values to other brokers without a cluster, until this one belongs
+    /// to a cluster.
     fn tell(&self, plan: BlankBroker) -> watch::Sender<BlankBroker> {
         let plan = watch::Sender::new(plan);
         let server = CallServer::new(

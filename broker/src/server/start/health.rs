@@ -16,7 +16,8 @@ impl Parts {
         Arc::new(Vitals::new(Arc::clone(&self.table), data, clock))
     }
 
-    /// Compares the clock once before the logs are opened, because their recovery and their first appends need the time.
+    /// Compares the clock once before the logs are opened, because their recovery and their first
+    /// appends need the time.
     pub(super) fn watch_clock(&self) -> Arc<ClockWatch> {
         let Self { listening, membership, table, .. } = self;
         let first = table.directories().first().expect("a broker has a log directory");

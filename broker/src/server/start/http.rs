@@ -1,5 +1,5 @@
-//! Opens the HTTP port, with the routes of the HTTP API and the console if the settings allow them, and the port of the
-//! schema registry.
+//! Opens the HTTP port, with the routes of the HTTP API and the console if the settings allow them,
+//! and the port of the schema registry.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,11 +18,13 @@ use crate::server::listener_context::ListenerContext;
 use crate::server::login_policy::LoginPolicy;
 use crate::server::peers::PeerLinks;
 
-/// Makes the routes of a [port](HttpApi::port), or says why it cannot. Called on the runtime that serves them.
+/// Makes the routes of a [port](HttpApi::port), or says why it cannot. Called on the runtime that
+/// serves them.
 pub type HttpRoutes<'a> = &'a dyn Fn(HttpApi) -> Result<Router, String>;
 
 impl Listening {
-    /// Opens the ports for which the configuration has an address. The registry's port needs `routes`.
+    /// Opens the ports for which the configuration has an address. The registry's port needs
+    /// `routes`.
     pub(super) fn serve_http(
         &mut self,
         routes: Option<HttpRoutes<'_>>,

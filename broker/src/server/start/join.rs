@@ -73,9 +73,9 @@ pub(super) struct Joining<'a> {
 }
 
 impl Joining<'_> {
-    /// Reads the metadata and registers this incarnation of the broker, which assigns a new broker epoch and new leader
-    /// epochs. The broker and cluster ids are written to the log directories afterwards: a directory with the id of a
-    /// cluster without metadata would be refused.
+    /// Reads the metadata and registers this incarnation of the broker, which assigns a new broker
+    /// epoch and new leader epochs. The broker and cluster ids are written to the log directories
+    /// afterwards: a directory with the id of a cluster without metadata would be refused.
     ///
     /// Also returns the metadata that was on the disk.
     pub(super) fn join(&self) -> Result<(Membership, Arc<Image>), StartError> {
@@ -146,7 +146,8 @@ impl Joining<'_> {
         first.map(|dir| dir.join(METADATA_FOLDER)).unwrap_or_default()
     }
 
-    /// The broker's id: from the configuration, the log directories, or the metadata that knows these directories.
+    /// The broker's id: from the configuration, the log directories, or the metadata that knows
+    /// these directories.
     fn known_broker(&self, image: &Image) -> BrokerId {
         let mut on_disk = self.directories.iter().map(|dir| dir.identity().node);
         let on_disk = on_disk.find(|node| *node != BrokerId::NONE);
@@ -330,7 +331,8 @@ impl Joining<'_> {
         Ok(Running { metadata, own_metadata, service, controller })
     }
 
-    /// The metadata version for a cluster that this broker forms. The other brokers of its `join` list must be able to join.
+    /// The metadata version for a cluster that this broker forms. The other brokers of its `join`
+    /// list must be able to join.
     fn first_metadata_version(&self, image: &Image) -> u16 {
         let config = &self.listening.config;
         let listed = if image.is_empty() { config.join.as_slice() } else { &[] };

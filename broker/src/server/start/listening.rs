@@ -1,5 +1,5 @@
-//! The first stage of a start: bind the sockets and respond to probes and health checks. Clients can connect, but wait until
-//! the broker serves them.
+//! The first stage of a start: bind the sockets and respond to probes and health checks. Clients
+//! can connect, but wait until the broker serves them.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -199,7 +199,8 @@ impl Listening {
     }
 }
 
-/// Creates the runtime for data, with a thread for each core, and the one for control, with a single thread.
+/// Creates the runtime for data, with a thread for each core, and the one for control, with a
+/// single thread.
 fn runtimes() -> Result<(Runtime, Runtime), StartError> {
     let data = Builder::new_multi_thread().thread_name("data").enable_all().build();
     let control =
@@ -209,8 +210,9 @@ fn runtimes() -> Result<(Runtime, Runtime), StartError> {
     Ok((data, control.map_err(StartError::Thread)?))
 }
 
-/// Keeps a short timer armed. Tokio wakes the thread that polls sockets and timers whenever a new timer is the earliest one. On
-/// a quiet broker that would be the deadline of each request, and the wakeup takes as long as the request itself.
+/// Keeps a short timer armed. Tokio wakes the thread that polls sockets and timers whenever a new
+/// timer is the earliest one. On a quiet broker that would be the deadline of each request, and the
+/// wakeup takes as long as the request itself.
 async fn keep_timer_armed() {
     // Shorter than the half second for which most consumers let a fetch wait.
     const PERIOD: Duration = Duration::from_millis(400);

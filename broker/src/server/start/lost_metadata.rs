@@ -1,7 +1,9 @@
-//! Notices that the only authoritative metadata has lost changes, by the checkpoints outside of its folder.
+//! Notices that the only authoritative metadata has lost changes, by the checkpoints outside of its
+//! folder.
 //!
-//! The broker then runs with the older metadata, as after a restore. The lost changes may have lengthened a retention or ended
-//! a compaction, so it deletes no records until an operator has checked the settings.
+//! The broker then runs with the older metadata, as after a restore. The lost changes may have
+//! lengthened a retention or ended a compaction, so it deletes no records until an operator has
+//! checked the settings.
 
 use std::sync::Arc;
 
@@ -28,7 +30,8 @@ pub(super) fn last_irreplaceable_entry(directories: &[Arc<LogDir>]) -> MetadataI
     alone.map_or(MetadataIndex::ZERO, |synced| MetadataIndex::new(synced.index))
 }
 
-/// Records a loss that no other broker makes up for. Call this before the metadata gets new entries.
+/// Records a loss that no other broker makes up for. Call this before the metadata gets new
+/// entries.
 pub(super) fn record_loss(
     directories: &[Arc<LogDir>],
     image: &Image,

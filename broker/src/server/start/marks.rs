@@ -6,18 +6,21 @@ use thalweg_storage::LogDir;
 
 use crate::cluster::Broker;
 
-/// Adds a new mark to each directory before the broker registers. It is the last one of those in the registration.
+/// Adds a new mark to each directory before the broker registers. It is the last one of those in
+/// the registration.
 pub(super) fn add_marks(directories: &[Arc<LogDir>]) {
     for dir in directories {
         let mark = uuid::Uuid::new_v4().as_u64_pair().0;
         if let Err(error) = dir.add_mark(mark) {
-            // On a full disk, the previous mark still distinguishes this directory from older copies.
+            // On a full disk, the previous mark still distinguishes this directory from older
+            // copies.
             tracing::warn!(dir = %dir.path().display(), %error, "no new mark for this log directory");
         }
     }
 }
 
-/// Removes older marks after the registration with the last ones has succeeded. `broker` is the result of the registration.
+/// Removes older marks after the registration with the last ones has succeeded. `broker` is the
+/// result of the registration.
 pub(super) fn keep_marks(directories: &[Arc<LogDir>], broker: &Broker) {
     for dir in directories {
         if broker.older_copies.contains(&dir.directory_id()) {

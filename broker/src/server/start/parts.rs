@@ -86,8 +86,8 @@ impl Parts {
         self.spawn("addresses", report_problems(metadata, self.membership.broker, readiness));
     }
 
-    /// Called when the logs are open. Asks the controller for what the replicas need after a restart. `stored` is the metadata
-    /// that this start found on the disk.
+    /// Called when the logs are open. Asks the controller for what the replicas need after a
+    /// restart. `stored` is the metadata that this start found on the disk.
     pub(super) fn settle_restart(&self, stored: Arc<Image>) {
         let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
         let requests = AfterRestart::new(self.membership.epoch, table, stored, clock.now());

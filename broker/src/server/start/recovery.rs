@@ -1,5 +1,6 @@
-//! Spreads the news that the cluster was recovered from a copy of its metadata. The controller greets the brokers that do
-//! not follow it, and a broker retires if its own metadata is from before the recovery.
+//! Spreads the news that the cluster was recovered from a copy of its metadata. The controller
+//! greets the brokers that do not follow it, and a broker retires if its own metadata is from
+//! before the recovery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +28,8 @@ impl Parts {
             met.mark_changed();
             while met.changed().await.is_ok() {
                 let Some(by) = *met.borrow_and_update() else { continue };
-                // An observer copies the recovered metadata if its own allow that. A voter's may contain other changes.
+                // An observer copies the recovered metadata if its own allow that. A voter's may
+                // contain other changes.
                 if service.is_controller() || service.votes(&metadata.image()) {
                     return retire_after_recovery(by);
                 }
@@ -37,8 +39,9 @@ impl Parts {
         self.spawn("recoveries", meet);
     }
 
-    /// As the controller, greets fenced brokers until they follow it. So a broker that returns learns of a recovery, and one
-    /// that has formed a new cluster without its disk learns that this cluster has its address.
+    /// As the controller, greets fenced brokers until they follow it. So a broker that returns
+    /// learns of a recovery, and one that has formed a new cluster without its disk learns that
+    /// this cluster has its address.
     fn greet_others(&self) {
         let (links, metadata): (Arc<PeerLinks>, _) =
             (Arc::clone(&self.links), self.membership.metadata.clone());
@@ -62,8 +65,8 @@ impl Parts {
         self.spawn("greetings", greet);
     }
 
-    /// Returns a function that retires this broker because the cluster was recovered from another copy of the metadata. The
-    /// log directories remember that.
+    /// Returns a function that retires this broker because the cluster was recovered from another
+    /// copy of the metadata. The log directories remember that.
     pub(super) fn retire_after_recovery(&self) -> impl Fn(Recovered) + Send + Sync + 'static {
         let (table, retire) = (Arc::clone(&self.table), self.retire());
         move |Recovered { broker, recovery }| {
@@ -80,7 +83,8 @@ impl Parts {
         }
     }
 
-    /// Returns a function that retires this broker: its ports close, and [`Broker::when_retired`] reports the reason.
+    /// Returns a function that retires this broker: its ports close, and [`Broker::when_retired`]
+    /// reports the reason.
     ///
     /// [`Broker::when_retired`]: super::Broker::when_retired
     pub(super) fn retire(&self) -> impl Fn(Retirement) + Send + Sync + 'static {

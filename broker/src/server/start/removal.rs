@@ -1,4 +1,5 @@
-//! Retires this broker when an operator has removed it from the cluster: after a drain, or while it could not reach the others.
+//! Retires this broker when an operator has removed it from the cluster: after a drain, or while it
+//! could not reach the others.
 
 use thalweg_protocol::BrokerId;
 
@@ -7,7 +8,8 @@ use super::retirement::Retirement;
 use crate::cluster::{Image, Refusal};
 
 impl Parts {
-    /// Watches the metadata, which contains this broker until it is removed. Its records stay on its disks.
+    /// Watches the metadata, which contains this broker until it is removed. Its records stay on
+    /// its disks.
     pub(super) fn retire_if_removed(&self) {
         let (broker, retire) = (self.membership.broker, self.retire());
         let mut newest = self.membership.metadata.subscribe();

@@ -1,4 +1,5 @@
-//! The checks of a start that concern security: the settings, the permissions of files, and the mode of access.
+//! The checks of a start that concern security: the settings, the permissions of files, and the
+//! mode of access.
 
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
@@ -13,7 +14,8 @@ use super::error::StartError;
 use crate::cluster::Image;
 use crate::config::{AccessMode, BrokerConfig, OPENED_FILE, Password};
 
-/// Refuses contradictions and warns of gaps. Programs that embed a broker may have made its settings without loading them.
+/// Refuses contradictions and warns of gaps. Programs that embed a broker may have made its
+/// settings without loading them.
 pub(super) fn check_settings(config: &BrokerConfig) -> Result<(), StartError> {
     let errors = config.security_errors();
     if !errors.is_empty() {
@@ -73,7 +75,8 @@ fn restrict(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Refuses to serve a secured cluster's data to everybody only because a setting or its file was forgotten.
+/// Refuses to serve a secured cluster's data to everybody only because a setting or its file was
+/// forgotten.
 pub(super) fn check_mode(config: &BrokerConfig, image: &Image) -> Result<(), StartError> {
     if config.access.mode.is_none() && !image.access().is_empty() {
         return Err(StartError::AccessModeMissing);
@@ -81,8 +84,8 @@ pub(super) fn check_mode(config: &BrokerConfig, image: &Image) -> Result<(), Sta
     Ok(())
 }
 
-/// Notes in the `folder` of the metadata that Kafka's settings have left it open from the beginning, so that they still do
-/// at the next start.
+/// Notes in the `folder` of the metadata that Kafka's settings have left it open from the
+/// beginning, so that they still do at the next start.
 pub(super) fn note_opening(
     fs: &dyn FileSystem,
     folder: &Path,

@@ -35,7 +35,8 @@ pub(super) fn bind_all(
     config.listeners.iter().map(bind).collect()
 }
 
-/// Waits a while if the name has no address yet. The name of a container is often published only after it has started.
+/// Waits a while if the name has no address yet. The name of a container is often published only
+/// after it has started.
 fn wait_for_name(address: &Address, runtime: &Runtime) {
     for lookup in 0..LOOKUPS_MAX {
         let Err(error) = (address.host.as_str(), address.port).to_socket_addrs() else { return };
@@ -63,7 +64,8 @@ pub(super) fn bind_one(
     Ok((socket, at))
 }
 
-/// The name of the listener with this index. Clients get the addresses of the listener that they connected to.
+/// The name of the listener with this index. Clients get the addresses of the listener that they
+/// connected to.
 pub(super) fn listener_name(index: usize) -> String {
     format!("listener-{index}")
 }

@@ -16,7 +16,8 @@ use crate::replication::{is_lost_replica, lost_replicas};
 const LOST_REPLICAS: &str = "lost replicas";
 
 impl Parts {
-    /// Reports this broker's state at the controller, and whether its replicas still copy records that they have missed.
+    /// Reports this broker's state at the controller, and whether its replicas still copy records
+    /// that they have missed.
     pub(super) fn report_standing(&self, standing: watch::Receiver<BrokerStatus>) {
         let (metadata, broker) = (self.membership.metadata.clone(), self.membership.broker);
         let (readiness, stop) = (self.listening.readiness.clone(), self.listening.stop.clone());
@@ -37,8 +38,8 @@ impl Parts {
     }
 }
 
-/// Reports this broker's state at the controller. Without a controller the broker stays ready, because reads need no
-/// elections.
+/// Reports this broker's state at the controller. Without a controller the broker stays ready,
+/// because reads need no elections.
 async fn show_standing(
     mut standing: watch::Receiver<BrokerStatus>,
     metadata: &MetadataHandle,
@@ -87,10 +88,11 @@ async fn show_first_catch_up(metadata: &MetadataHandle, table: &Table, readiness
     }
 }
 
-/// Reports replicas that are not in sync, and returns whether the broker has caught up. Called until all have caught up for the first
-/// time since the start. Rolling restarts wait for that; later it is no reason to direct clients elsewhere. Partitions
-/// without a leader do not count, because they may wait for brokers that start only once this one is ready; nor do replicas
-/// that are moving here, or lost replicas, see [`show_lost_replicas`].
+/// Reports replicas that are not in sync, and returns whether the broker has caught up. Called
+/// until all have caught up for the first time since the start. Rolling restarts wait for that;
+/// later it is no reason to direct clients elsewhere. Partitions without a leader do not count,
+/// because they may wait for brokers that start only once this one is ready; nor do replicas that
+/// are moving here, or lost replicas, see [`show_lost_replicas`].
 fn show_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bool {
     let me = table.me();
     if image.broker(me).is_none_or(|it| it.fenced) {
@@ -121,12 +123,14 @@ fn show_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bool {
     false
 }
 
-/// Reports replicas that are lost since the start, and returns whether there are none. They wait for an operator, because a
-/// disk may only be unmounted. Meanwhile the broker is ready if it has other replicas.
+/// Reports replicas that are lost since the start, and returns whether there are none. They wait
+/// for an operator, because a disk may only be unmounted. Meanwhile the broker is ready if it has
+/// other replicas.
 fn show_lost_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bool {
     let me = table.me();
     let Some(known) = image.broker(me) else { return false };
-    // Without a copy elsewhere, only a missing disk is reported here: the partition has no leader, which other checks show.
+    // Without a copy elsewhere, only a missing disk is reported here: the partition has no leader,
+    // which other checks show.
     let is_reported = |partition: &Partition| {
         let is_on_missing_disk = |it: &Replica| known.offline.contains(&it.directory);
         partition.replicas.len() > 1 || partition.replica(me).is_some_and(is_on_missing_disk)

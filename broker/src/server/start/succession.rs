@@ -1,5 +1,5 @@
-//! Keeps a broker that has lost its disks unready until it has taken the place of its former self. A rolling restart waits for
-//! that, because the cluster cannot spare another broker before.
+//! Keeps a broker that has lost its disks unready until it has taken the place of its former self.
+//! A rolling restart waits for that, because the cluster cannot spare another broker before.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -63,7 +63,8 @@ impl Succession {
         self.replicas.is_empty() && !self.lacks_vote
     }
 
-    /// Partitions without a leader do not count yet: they may wait for brokers that start only once this one is ready.
+    /// Partitions without a leader do not count yet: they may wait for brokers that start only once
+    /// this one is ready.
     fn report_replicas(&mut self, image: &Image) {
         let me = self.me;
         let has_leader = |at: &TopicPartition| {

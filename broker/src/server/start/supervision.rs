@@ -11,7 +11,8 @@ pub(super) fn supervised(metrics: &Arc<Metrics>) -> Tasks {
     Tasks::new(move |_failure| metrics.broker.task_panics.increment(1))
 }
 
-/// Supervises threads and counts their panics. The broker needs all of them, so it is not ready after a panic.
+/// Supervises threads and counts their panics. The broker needs all of them, so it is not ready
+/// after a panic.
 pub(super) fn supervised_threads(metrics: &Arc<Metrics>, readiness: &Readiness) -> Tasks {
     let (metrics, readiness) = (Arc::clone(metrics), readiness.clone());
     Tasks::new(move |failure| {

@@ -15,8 +15,8 @@ use crate::tiering::{
     write_catalogs,
 };
 
-/// The store with its cache; `None` without `tiering.url`. Checks the settings and their files, and sends no request: a
-/// broker starts while the store is down.
+/// The store with its cache; `None` without `tiering.url`. Checks the settings and their files, and
+/// sends no request: a broker starts while the store is down.
 pub(super) fn open_store(listening: &Listening) -> Result<Option<Cache>, StartError> {
     let config = &listening.config.tiering;
     let text = |text: &Option<Text>| text.as_ref().map(|text| text.0.clone());

@@ -20,7 +20,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_secs(1);
 
 impl Parts {
-    /// Waits briefly, so that the first client finds the topics. A task creates those that take longer.
+    /// Waits briefly, so that the first client finds the topics. A task creates those that take
+    /// longer.
     pub(super) fn create_wanted_topics(&self) {
         let topics: Vec<_> = self.listening.config.create_topics.iter().map(wanted_topic).collect();
         if topics.is_empty() {

@@ -1,4 +1,5 @@
-//! Raises the metadata version once all brokers have supported a higher version for `upgrade_delay_ms`.
+//! Raises the metadata version once all brokers have supported a higher version for
+//! `upgrade_delay_ms`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Parts {
-    /// Runs the timer until the cluster has the highest version of this release. Only the controller acts on the timer.
+    /// Runs the timer until the cluster has the highest version of this release. Only the
+    /// controller acts on the timer.
     pub(super) fn upgrade_after_delay(&self) {
         let Some(delay) = self.listening.config.upgrade_delay_ms else { return };
         let (metadata, clock) =

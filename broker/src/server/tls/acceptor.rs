@@ -32,7 +32,8 @@ pub(in crate::server) struct TlsAcceptor {
     metrics: Arc<SecurityMetrics>,
 }
 
-/// The key files of one port. The two parts are reloaded separately, so that a refused certificate delays no revocation.
+/// The key files of one port. The two parts are reloaded separately, so that a refused certificate
+/// delays no revocation.
 #[derive(Clone, Debug)]
 struct ServerKeys {
     certificate: Reloaded<Vetted>,
@@ -90,8 +91,8 @@ impl TlsAcceptor {
         Ok(Self { mode, principal, keys: Some(keys), ..self.clone() })
     }
 
-    /// Like [`Self::with`], but the handshake demands no certificate even in the mode `mutual`. The caller decides for each
-    /// request.
+    /// Like [`Self::with`], but the handshake demands no certificate even in the mode `mutual`. The
+    /// caller decides for each request.
     pub(in crate::server) fn with_optional_certificate(
         &self,
         config: &BrokerConfig,
@@ -108,8 +109,9 @@ impl TlsAcceptor {
         self.mode
     }
 
-    /// Waits for the first byte, and performs the handshake if the client begins one. Accepts plain connections in every
-    /// mode: only their first request shows whether they are allowed, and how to tell the client if not.
+    /// Waits for the first byte, and performs the handshake if the client begins one. Accepts plain
+    /// connections in every mode: only their first request shows whether they are allowed, and how
+    /// to tell the client if not.
     pub(in crate::server) async fn accept(
         &self,
         socket: TcpStream,

@@ -52,7 +52,8 @@ impl Channel {
         self.session.as_ref().is_some_and(|session| !session.chain.is_empty())
     }
 
-    /// Waits until the client's certificate has expired, is revoked, or its CA is no longer trusted.
+    /// Waits until the client's certificate has expired, is revoked, or its CA is no longer
+    /// trusted.
     pub(in crate::server) async fn until_invalid(&self) -> HandshakeError {
         match &self.session {
             // Boxed, so that the tasks of all other connections stay small.

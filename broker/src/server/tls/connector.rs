@@ -20,7 +20,8 @@ pub(in crate::server) struct TlsConnector {
 #[derive(Debug)]
 struct Loaded {
     certificate: Vetted,
-    /// Has the error if the system's CAs cannot be read. That does not fail the start: a single broker needs none.
+    /// Has the error if the system's CAs cannot be read. That does not fail the start: a single
+    /// broker needs none.
     configs: Result<Configs, TlsError>,
 }
 
@@ -61,7 +62,8 @@ impl TlsConnector {
     }
 }
 
-/// A change of the CAs alone is vetted, too: CAs that no longer verify this broker would hardly verify the others.
+/// A change of the CAs alone is vetted, too: CAs that no longer verify this broker would hardly
+/// verify the others.
 fn load(
     vetting: &Vetting,
     cas: Option<&TrustFile>,

@@ -1,6 +1,7 @@
 //! TLS on the broker's ports and towards other brokers.
 //!
-//! Owns the choice between plain and TLS, and the current certificates. Names the setting that fixes each failure.
+//! Owns the choice between plain and TLS, and the current certificates. Names the setting that
+//! fixes each failure.
 
 mod acceptor;
 mod channel;

@@ -1,7 +1,9 @@
-//! Finds out whether clients would accept a certificate, before a port or a call to another broker uses it.
+//! Finds out whether clients would accept a certificate, before a port or a call to another broker
+//! uses it.
 //!
-//! A start only warns of a flaw, because clients may have other CAs and names than the settings show. A reload refuses a flaw
-//! that the certificate in use does not have: clients accept that certificate, and they would be locked out.
+//! A start only warns of a flaw, because clients may have other CAs and names than the settings
+//! show. A reload refuses a flaw that the certificate in use does not have: clients accept that
+//! certificate, and they would be locked out.
 //!
 //! Without `tls.ca_file` a private CA cannot be verified, so a reload refuses a chain that ends at
 //! an issuer with another name. A `tls.ca_file` that no longer verifies the broker's certificate is
@@ -16,8 +18,8 @@ use thalweg_tls::{
 use super::files::{TlsError, read_identity, read_trust};
 use crate::config::{BrokerConfig, KeyFiles, TlsMode, TrustFile};
 
-/// The demands of the settings on one certificate. All ports with that certificate have the same demands, so all of them
-/// accept a change, or none.
+/// The demands of the settings on one certificate. All ports with that certificate have the same
+/// demands, so all of them accept a change, or none.
 #[derive(Clone, Debug)]
 pub(super) struct Vetting {
     keys: KeyFiles,
@@ -26,7 +28,8 @@ pub(super) struct Vetting {
     /// The names of the HTTP port. They may belong to a proxy, so only their loss counts.
     http_hosts: Vec<String>,
     cas: Option<TrustFile>,
-    /// Whether only some listeners have the certificate. Their clients may trust the system's CAs instead of `cas`.
+    /// Whether only some listeners have the certificate. Their clients may trust the system's CAs
+    /// instead of `cas`.
     is_of_listener: bool,
     /// Set if other brokers verify the certificate as that of a client.
     client_cas: Option<TrustFile>,
@@ -255,8 +258,8 @@ impl Vetting {
     }
 }
 
-/// Whether the chain now ends at an intermediate CA. Verifying does not show that if the broker lacks the root, or if it
-/// trusts the intermediate CA, while clients have only the root.
+/// Whether the chain now ends at an intermediate CA. Verifying does not show that if the broker
+/// lacks the root, or if it trusts the intermediate CA, while clients have only the root.
 fn has_lost_chain(in_use: &Identity, new: &Vetted, trusts: &[Trust]) -> bool {
     let issuer = new.identity.last_issuer();
     if in_use.intermediates().is_empty() || issuer == in_use.last_issuer() {

@@ -1,7 +1,7 @@
 //! The sizes of the backlogs, which are the only facts of uploads that need the disk.
 //!
-//! A size is measured again only after its offsets have changed. While a log directory hangs, its partitions keep their last
-//! sizes, and the age of their backlogs goes on rising.
+//! A size is measured again only after its offsets have changed. While a log directory hangs, its
+//! partitions keep their last sizes, and the age of their backlogs goes on rising.
 
 use std::collections::BTreeMap;
 

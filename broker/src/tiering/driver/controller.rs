@@ -1,4 +1,5 @@
-//! The controller's work on the store: executes the steps of the [`CatalogWriter`], and starts the sweeps.
+//! The controller's work on the store: executes the steps of the [`CatalogWriter`], and starts the
+//! sweeps.
 
 use std::sync::Arc;
 
@@ -13,7 +14,8 @@ use crate::metrics::amount;
 use crate::tiering::catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
 use crate::tiering::sweep::{Sweep, SweepOptions, Sweeper};
 
-/// With hourly sweeps, each partition is listed once a day. That finds missing objects, and those of failed uploads.
+/// With hourly sweeps, each partition is listed once a day. That finds missing objects, and those
+/// of failed uploads.
 const LISTING_PERIOD: usize = 24;
 
 const STALLED: &str =
@@ -81,7 +83,8 @@ fn report_catalog(options: &TieringOptions, error: Option<String>) {
     }
 }
 
-/// Runs until it is cancelled. Each sweep works from the catalog that was the last when its delay began.
+/// Runs until it is cancelled. Each sweep works from the catalog that was the last when its delay
+/// began.
 pub(crate) async fn sweep_store(options: TieringOptions, mut written: watch::Receiver<Written>) {
     let Some(objects) = &options.objects else { return };
     let hold = options.config.tiering.take_over_hold_ms.duration();

@@ -1,4 +1,5 @@
-//! Reads logs on one blocking thread for each log directory, so that a directory that hangs does not stop the others.
+//! Reads logs on one blocking thread for each log directory, so that a directory that hangs does
+//! not stop the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,8 +22,8 @@ impl<T: Send + 'static> DirectoryReads<T> {
         Self { running: FutureSet::default(), busy: BTreeSet::new() }
     }
 
-    /// Applies `read` to each log, except in a directory whose last read is still under way. The results of a slow directory
-    /// are returned by a later call.
+    /// Applies `read` to each log, except in a directory whose last read is still under way. The
+    /// results of a slow directory are returned by a later call.
     pub(super) async fn read<L: Send + 'static>(
         &mut self,
         logs: Vec<(DirectoryId, L)>,

@@ -1,4 +1,5 @@
-//! Checks the objects of suspected partitions, one partition at a time, and stores missing objects again.
+//! Checks the objects of suspected partitions, one partition at a time, and stores missing objects
+//! again.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The tasks that execute the steps of the planners. They sleep until the cluster has its first tiered topic.
+//! The tasks that execute the steps of the planners. They sleep until the cluster has its first
+//! tiered topic.
 
 mod backlog_sizes;
 mod controller;

@@ -1,4 +1,5 @@
-//! Executes the rounds of [`LogStarts`]. It also runs without a store, and never waits for the store.
+//! Executes the rounds of [`LogStarts`]. It also runs without a store, and never waits for the
+//! store.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,8 @@ use crate::metrics::amount;
 use crate::tiering::led::Led;
 use crate::tiering::log_starts::{LogStarts, RetentionFacts};
 
-/// A broker that has just started needs the lists of all its partitions, and must leave requests to readers.
+/// A broker that has just started needs the lists of all its partitions, and must leave requests to
+/// readers.
 const READS_MAX: usize = 8;
 
 /// Runs until it is cancelled.

@@ -18,8 +18,8 @@ use crate::tiering::schemas::{SchemasConfirmation, may_store, store_schemas};
 /// The time for a new leader to load the registry. The load continues until the next attempt.
 const LOAD_MAX: Duration = Duration::from_secs(10);
 
-/// The intervals for which catalogs wait for a registry that cannot be loaded. They then name the last copy, because no
-/// record could leave the disks otherwise.
+/// The intervals for which catalogs wait for a registry that cannot be loaded. They then name the
+/// last copy, because no record could leave the disks otherwise.
 const INTERVALS_MAX: u32 = 10;
 
 /// The state of the log whose copy was found in the store.
@@ -87,7 +87,8 @@ pub(crate) async fn copy_schemas(options: TieringOptions, registry: Arc<SchemaRe
 }
 
 impl Copier<'_> {
-    /// Returns the name of the copy that has all schemas now; `None` if the cluster does not own the store.
+    /// Returns the name of the copy that has all schemas now; `None` if the cluster does not own
+    /// the store.
     async fn copy(
         &mut self,
         image: &Image,

@@ -1,11 +1,13 @@
-//! Finds the tiered partitions that this broker leads, once a tick, for both the uploads and the retention.
+//! Finds the tiered partitions that this broker leads, once a tick, for both the uploads and the
+//! retention.
 
 use tokio::sync::watch;
 
 use super::options::TieringOptions;
 use crate::tiering::led::{Led, led_partitions};
 
-/// Runs until it is cancelled. A task that is still busy with an earlier tick gets only the newest partitions.
+/// Runs until it is cancelled. A task that is still busy with an earlier tick gets only the newest
+/// partitions.
 pub(crate) async fn survey(options: TieringOptions, led: watch::Sender<Vec<Led>>) {
     let mut ticks = options.ticks();
     loop {

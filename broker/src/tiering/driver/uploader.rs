@@ -18,7 +18,8 @@ use crate::tiering::led::Led;
 use crate::tiering::report::StoreState;
 use crate::tiering::uploads::{Job, UploadFacts, UploadOptions, UploadStep, Uploads};
 
-/// The time for the controller to respond before an unknown catalog is reported. The next check tries again.
+/// The time for the controller to respond before an unknown catalog is reported. The next check
+/// tries again.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The result of a step.
@@ -140,14 +141,16 @@ async fn check(options: &TieringOptions) -> Option<Ownership> {
         Ownership::Missing => StoreState::Unusable(StoreProblem::NoCatalog),
         Ownership::Foreign => StoreState::Unusable(StoreProblem::UnknownCatalog),
     };
-    // A broker that is cut off does not know the catalogs that its own cluster has written meanwhile.
+    // A broker that is cut off does not know the catalogs that its own cluster has written
+    // meanwhile.
     if ownership != Ownership::Foreign || reaches_controller(options).await {
         publish(options, state, None).await;
     }
     Some(ownership)
 }
 
-/// Tests the contact with the controller by repeating this broker's last report, which changes nothing.
+/// Tests the contact with the controller by repeating this broker's last report, which changes
+/// nothing.
 async fn reaches_controller(options: &TieringOptions) -> bool {
     let broker = options.table.me();
     let problem = options.metadata.image().tiering().problems().get(&broker).copied();
@@ -155,8 +158,8 @@ async fn reaches_controller(options: &TieringOptions) -> bool {
     Box::pin(options.metadata.submit(request, CONTACT_TIMEOUT)).await.is_ok()
 }
 
-/// Shows the result of a check. A problem raises an alarm only after two checks in a row have found it, because a single
-/// check may have used an outdated image.
+/// Shows the result of a check. A problem raises an alarm only after two checks in a row have found
+/// it, because a single check may have used an outdated image.
 async fn publish(options: &TieringOptions, state: StoreState, error: Option<String>) {
     let former = {
         let mut report = options.report.locked();

@@ -27,7 +27,8 @@ pub(super) struct Examined {
 }
 
 impl Examined {
-    /// A long history is listed less often, so that its listings take at most one request a sweep on average.
+    /// A long history is listed less often, so that its listings take at most one request a sweep
+    /// on average.
     pub(super) fn is_listing_due(&self, period: usize) -> bool {
         self.sweeps >= period.max(self.listed / OBJECTS_PER_REQUEST)
     }
@@ -74,7 +75,8 @@ pub(super) async fn examine(
     Ok(findings)
 }
 
-/// The objects of `old` below the log start of `new`; `None` if other objects may have expired, too.
+/// The objects of `old` below the log start of `new`; `None` if other objects may have expired,
+/// too.
 async fn expired_since(
     objects: &Objects,
     at: TopicPartition,
@@ -90,7 +92,8 @@ async fn expired_since(
     Some(expired.iter().map(|object| object.name).collect())
 }
 
-/// Compares the names `inside` the offsets of the chain with its lists, unless the names show that all is in order.
+/// Compares the names `inside` the offsets of the chain with its lists, unless the names show that
+/// all is in order.
 async fn compare(objects: &Objects, chain: &Chain, inside: &BTreeSet<ObjectName>) -> Findings {
     if is_chain(inside, chain) {
         return Findings::default();
@@ -108,7 +111,8 @@ async fn compare(objects: &Objects, chain: &Chain, inside: &BTreeSet<ObjectName>
     })
 }
 
-/// After `damage` of a list, the objects in `listed` were partly found by their names, so no other object counts as needless.
+/// After `damage` of a list, the objects in `listed` were partly found by their names, so no other
+/// object counts as needless.
 async fn compare_lists(
     objects: &Objects,
     chain: &Chain,

@@ -1,5 +1,5 @@
-//! The times at which a leader has first seen its records. The timestamps of records are the producers' choice, so they
-//! cannot tell how long a record has waited.
+//! The times at which a leader has first seen its records. The timestamps of records are the
+//! producers' choice, so they cannot tell how long a record has waited.
 
 use std::collections::VecDeque;
 

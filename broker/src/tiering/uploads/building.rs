@@ -1,4 +1,5 @@
-//! The two accesses of uploads to a log: observing it, and building an object. Both may block on the disk.
+//! The two accesses of uploads to a log: observing it, and building an object. Both may block on
+//! the disk.
 
 use std::ops::Range;
 
@@ -74,12 +75,14 @@ pub struct BuildOrder {
 }
 
 impl BuildOrder {
-    /// Builds the object. Offsets that no replica can read become a lost range. An error says why the partition has to wait.
+    /// Builds the object. Offsets that no replica can read become a lost range. An error says why
+    /// the partition has to wait.
     pub fn build(&self, partition: &Partition) -> Result<BuiltObject, String> {
         self.unless_deposed(partition, self.read(partition))
     }
 
-    /// Builds an object for offsets that the store has lost. Never gives records up that the disk has.
+    /// Builds an object for offsets that the store has lost. Never gives records up that the disk
+    /// has.
     pub fn rebuild(&self, partition: &Partition) -> Result<BuiltObject, String> {
         let Range { start, end } = self.offsets;
         let reader = partition.reader();

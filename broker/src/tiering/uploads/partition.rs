@@ -1,6 +1,7 @@
 //! The uploads of one partition in one leader epoch.
 //!
-//! Invariant: the objects are consecutive from the remote end on, and the list of each continues the head's last object.
+//! Invariant: the objects are consecutive from the remote end on, and the list of each continues
+//! the head's last object.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -107,7 +108,8 @@ impl PartitionUploads {
         if (old.remote_end, old.last) == (new.remote_end, new.last) {
             return;
         }
-        // Compare the whole name: a late commit may have added a forgotten object with the same offsets.
+        // Compare the whole name: a late commit may have added a forgotten object with the same
+        // offsets.
         match self.uploads.iter().position(|upload| Some(upload.object) == new.last) {
             Some(place) => drop(self.uploads.drain(..=place)),
             None => self.forget_objects(),

@@ -1,8 +1,9 @@
 //! The last offset of each key, in a hash table of fixed size.
 //!
-//! The table stores a 128-bit hash instead of the key: two `SipHash` values with different prefixes and random secrets,
-//! which are new for each map. Two different keys are confused with a probability of 2^-128. Clients cannot raise it,
-//! because the secrets never leave the process. Among a billion keys, the probability of any collision is below 2^-68.
+//! The table stores a 128-bit hash instead of the key: two `SipHash` values with different prefixes
+//! and random secrets, which are new for each map. Two different keys are confused with a
+//! probability of 2^-128. Clients cannot raise it, because the secrets never leave the process.
+//! Among a billion keys, the probability of any collision is below 2^-68.
 
 use std::collections::hash_map::RandomState;
 use std::hash::{BuildHasher, Hasher};
@@ -44,8 +45,8 @@ impl KeyMap {
         Self { slots: vec![FREE; count], used: 0, used_max, secret: RandomState::new() }
     }
 
-    /// Stores the offset of a record. Records must be added in offset order. Returns false if the key is new and the
-    /// map is full.
+    /// Stores the offset of a record. Records must be added in offset order. Returns false if the
+    /// key is new and the map is full.
     pub(crate) fn put(&mut self, key: &[u8], offset: Offset) -> bool {
         let hash = self.hash(key);
         let at = self.slot_of(hash);

@@ -46,7 +46,8 @@ pub(super) fn map_keys(
     Ok((keys, end))
 }
 
-/// Adds the keys of one segment to the map. Returns the offset of the first record that did not fit.
+/// Adds the keys of one segment to the map. Returns the offset of the first record that did not
+/// fit.
 fn put_keys(
     source: &mut Source<'_>,
     aborts: &Aborts,

@@ -8,9 +8,9 @@
 //!     neither               no run, or a complete one            none
 //! ```
 //!
-//! In each case the log then contains either the old segments or the new one. A `.swap` file is on stable storage
-//! before the first old file is deleted, and the deletion of the last old file is durable before the `.swap` file gets
-//! its final name.
+//! In each case the log then contains either the old segments or the new one. A `.swap` file is on
+//! stable storage before the first old file is deleted, and the deletion of the last old file is
+//! durable before the `.swap` file gets its final name.
 
 use std::io;
 use std::path::PathBuf;
@@ -46,7 +46,8 @@ pub(crate) fn finish_interrupted_runs(
     Ok(finished)
 }
 
-/// Deletes the data files and indexes that the new file replaces: those with a base offset in its range.
+/// Deletes the data files and indexes that the new file replaces: those with a base offset in its
+/// range.
 fn remove_old(
     partition_dir: &PartitionDir,
     name: &SwapName,

@@ -1,4 +1,5 @@
-//! The new data file: collects batches, writes them in large pieces, and merges neighbouring empty batches.
+//! The new data file: collects batches, writes them in large pieces, and merges neighbouring empty
+//! batches.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -42,7 +43,8 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Creates the file, replacing one that an earlier run has left. `first` is the old segment with the same base offset.
+    /// Creates the file, replacing one that an earlier run has left. `first` is the old segment
+    /// with the same base offset.
     pub(super) fn create(
         first: &Segment,
         path: &Path,
@@ -73,8 +75,8 @@ impl Output {
         self.written + u64::try_from(self.piece.len()).unwrap_or(u64::MAX)
     }
 
-    /// Adds a batch, which `fill` appends to its argument. `first` is the old segment with the same base offset as the
-    /// new one.
+    /// Adds a batch, which `fill` appends to its argument. `first` is the old segment with the same
+    /// base offset as the new one.
     pub(super) fn push(
         &mut self,
         first: &Segment,

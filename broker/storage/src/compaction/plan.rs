@@ -1,7 +1,8 @@
 //! Decides which segments are compacted, and whether a run is due.
 //!
-//! A pure function of the segments, the settings and the time. Selects closed segments below the last stable offset and
-//! the synced end. Segments that were not compacted yet must be older than the minimum lag.
+//! A pure function of the segments, the settings and the time. Selects closed segments below the
+//! last stable offset and the synced end. Segments that were not compacted yet must be older than
+//! the minimum lag.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
@@ -57,8 +58,8 @@ impl CompactionPlan {
     }
 }
 
-/// Plans a run. `segments` are all segments of the log, oldest first, with the active one last. With `asked`, a user
-/// requested the run, and the minimum age does not apply.
+/// Plans a run. `segments` are all segments of the log, oldest first, with the active one last.
+/// With `asked`, a user requested the run, and the minimum age does not apply.
 pub(crate) fn plan(
     segments: &[SegmentState],
     options: &CompactionOptions,
@@ -104,7 +105,8 @@ mod tests {
         delete_retention_ms: 100,
     };
 
-    /// Segments of ten offsets, with the given sizes in bytes, last appended to at 100, 200, and so on.
+    /// Segments of ten offsets, with the given sizes in bytes, last appended to at 100, 200, and so
+    /// on.
     fn segments(bytes: &[u64]) -> Vec<SegmentState> {
         let segment = |(base, (bytes, at)): (i64, (&u64, i64))| SegmentState {
             base: Offset::new(base),

@@ -1,4 +1,5 @@
-//! Finds the batches and markers that contain the state of producers. The batches remain even without records.
+//! Finds the batches and markers that contain the state of producers. The batches remain even
+//! without records.
 
 use std::collections::HashSet;
 use std::io;
@@ -12,11 +13,13 @@ use crate::producer::ProducerTable;
 use crate::read::visit;
 use crate::segment::Segments;
 
-/// Stands for each marker. The headers alone decide which batches and markers the state of a producer comes from.
+/// Stands for each marker. The headers alone decide which batches and markers the state of a
+/// producer comes from.
 const ANY_MARKER: ControlRecord = ControlRecord { marker: Marker::Commit, coordinator_epoch: 0 };
 
-/// The last offsets of the batches and markers below `end` from which a restart, or a truncation at or above `end`, would
-/// restore the producers in `known`. Producers that are not in `known` have expired.
+/// The last offsets of the batches and markers below `end` from which a restart, or a truncation at
+/// or above `end`, would restore the producers in `known`. Producers that are not in `known` have
+/// expired.
 pub(super) fn remembered_batches(
     segments: &Segments,
     end: Offset,

@@ -1,5 +1,5 @@
-//! Repairs a damaged segment: writes a copy in which batches of other replicas fill the damaged ranges, and replaces
-//! the segment by it, as compaction does.
+//! Repairs a damaged segment: writes a copy in which batches of other replicas fill the damaged
+//! ranges, and replaces the segment by it, as compaction does.
 //!
 //! ```text
 //!     before:        |40 41|#########|45 46|####|49|
@@ -7,19 +7,20 @@
 //!     after:         |40 41|42|43 44|45 46|####|49|      no replica has 47 and 48
 //! ```
 //!
-//! Invariants: every good batch stays; the folder has the old file or the whole new one, also after a power failure;
-//! a batch is accepted only with the leader epoch that this log has at its offset, so both logs had the same records
-//! there, whatever has happened to the other one since.
+//! Invariants: every good batch stays; the folder has the old file or the whole new one, also after
+//! a power failure; a batch is accepted only with the leader epoch that this log has at its offset,
+//! so both logs had the same records there, whatever has happened to the other one since.
 //!
-//! Each batch of the new file needs a second witness, and if the witness disagrees, the whole log is copied again:
+//! Each batch of the new file needs a second witness, and if the witness disagrees, the whole log
+//! is copied again:
 //!
 //! | batch | witness | where the checksum list has a gap |
 //! |---|---|---|
 //! | of this replica | the checksum list | the other replica, if it has any of its records |
 //! | of the other replica | the checksum list | the damaged bytes, if either log may be compacted |
 //!
-//! With fewer records this log could lose a tombstone and keep the record that it deletes. With more
-//! it could get back a record whose tombstone or abort it has forgotten.
+//! With fewer records this log could lose a tombstone and keep the record that it deletes. With
+//! more it could get back a record whose tombstone or abort it has forgotten.
 //!
 //! The other replica also decides a dispute about a leader epoch (`recovery/epochs.rs`).
 
@@ -52,7 +53,8 @@ const PIECE_BYTES: u64 = 1024 * 1024;
 /// The bytes of a batch that hold its checksum.
 const CHECKSUM_FIELD: Range<usize> = 17..21;
 
-/// Returns whole batches of another replica, beginning with the first one in the range that any replica has.
+/// Returns whole batches of another replica, beginning with the first one in the range that any
+/// replica has.
 pub type FindRecords<'a> = &'a mut dyn FnMut(BadRange) -> Option<Bytes>;
 
 /// Why a segment was not repaired. It is unchanged then.
@@ -67,8 +69,9 @@ pub enum RepairError {
     Rewrite(#[from] CompactionError),
 }
 
-/// Repairs the segment that contains the offset `at`, as far as `find` has the records. Returns the number of offsets that
-/// can be read again. Stops when `goes_on` returns false. Blocks on the disk; run one repair of a log at a time.
+/// Repairs the segment that contains the offset `at`, as far as `find` has the records. Returns the
+/// number of offsets that can be read again. Stops when `goes_on` returns false. Blocks on the
+/// disk; run one repair of a log at a time.
 pub fn repair(
     reader: &LogReader,
     with_log: WithLog<'_>,
@@ -107,7 +110,8 @@ pub fn repair(
     };
     let written = copy.write(find, goes_on);
     let SegmentCopy { output, restored, missing, .. } = copy;
-    // Without any damage the copy is useful too: it ends the quarantine of bytes that were only read wrongly.
+    // Without any damage the copy is useful too: it ends the quarantine of bytes that were only
+    // read wrongly.
     if written.is_err() || (restored == 0 && !missing.is_empty()) {
         drop(partition_dir.fs.remove(&path));
         return written.map(|()| 0);
@@ -156,7 +160,8 @@ fn change_log(
     Ok(())
 }
 
-/// The segment with the offset `at`, closed and synced; the offset at which it ends; and the log's options.
+/// The segment with the offset `at`, closed and synced; the offset at which it ends; and the log's
+/// options.
 fn closed_segment(
     reader: &LogReader,
     with_log: WithLog<'_>,
@@ -186,7 +191,8 @@ struct SegmentCopy<'a> {
     is_compacted: bool,
     output: Output,
     listed: ChecksumReader<'a>,
-    /// The batches that another replica has last sent for a comparison. It has no others below `compared_end`.
+    /// The batches that another replica has last sent for a comparison. It has no others below
+    /// `compared_end`.
     theirs: TheirBatches,
     compared_end: Offset,
     /// The number of offsets in batches of other replicas.
@@ -196,7 +202,8 @@ struct SegmentCopy<'a> {
 }
 
 impl SegmentCopy<'_> {
-    /// Writes and syncs the whole file. Verifies every batch, so it also repairs damage that was not known yet.
+    /// Writes and syncs the whole file. Verifies every batch, so it also repairs damage that was
+    /// not known yet.
     fn write(
         &mut self,
         find: FindRecords<'_>,
@@ -236,8 +243,8 @@ impl SegmentCopy<'_> {
         Ok(self.output.finish(segment).map_err(failed)?)
     }
 
-    /// Fails if another replica has other records in the place of a batch that the checksum list lacks. The state of the
-    /// producers may then contain a foreign batch, too.
+    /// Fails if another replica has other records in the place of a batch that the checksum list
+    /// lacks. The state of the producers may then contain a foreign batch, too.
     fn compare_unlisted(
         &mut self,
         ours: &BatchHeader,
@@ -257,7 +264,8 @@ impl SegmentCopy<'_> {
         Ok(())
     }
 
-    /// Writes the batches of other replicas instead of the damaged `bytes`, which had the offsets of `range`.
+    /// Writes the batches of other replicas instead of the damaged `bytes`, which had the offsets
+    /// of `range`.
     fn fill(
         &mut self,
         range: BadRange,
@@ -271,7 +279,8 @@ impl SegmentCopy<'_> {
         loop {
             let wanted = BadRange { from: at.max(self.reader.local_start()), ..range };
             let found = (wanted.from < wanted.next_good).then(|| find(wanted)).flatten();
-            // The other replica does not verify fresh batches, except the first one that it is asked for.
+            // The other replica does not verify fresh batches, except the first one that it is
+            // asked for.
             let batches = BatchReader::new(found.unwrap_or_default()).map_while(Result::ok);
             let batches = batches.take_while(|batch| {
                 batch.header.base_offset < range.next_good && batch.verify_checksum().is_ok()
@@ -356,8 +365,9 @@ impl SegmentCopy<'_> {
         Err(RepairError::Misfit { at, reason })
     }
 
-    /// Leaves the offsets from `from` to `next_good` damaged. Zeros mark the place, so that the search for the next good
-    /// batch, which begins after the first damaged byte, finds the batch that follows.
+    /// Leaves the offsets from `from` to `next_good` damaged. Zeros mark the place, so that the
+    /// search for the next good batch, which begins after the first damaged byte, finds the batch
+    /// that follows.
     fn leave_out(&mut self, from: Offset, next_good: Offset) -> io::Result<()> {
         if from == next_good {
             return Ok(());
@@ -366,7 +376,8 @@ impl SegmentCopy<'_> {
         self.output.push_damaged(&[0; HEADER_BYTES])
     }
 
-    /// Keeps the entries of the checksum list for a range that stays damaged, so that foreign bytes in it never count.
+    /// Keeps the entries of the checksum list for a range that stays damaged, so that foreign bytes
+    /// in it never count.
     fn note_missing(&mut self, range: BadRange) -> io::Result<()> {
         self.missing.push(range);
         let mut at = range.from;

@@ -7,8 +7,9 @@ use crate::log::Log;
 /// Runs a closure with the log under its writer's lock. Returns false if the log was closed.
 pub type WithLog<'a> = &'a dyn Fn(&mut dyn FnMut(&mut Log)) -> bool;
 
-/// Returns the offset from which tombstones and markers must be kept, even expired ones, because a replica still has to
-/// copy them. Called several times in a run, because replicas can come back at any time.
+/// Returns the offset from which tombstones and markers must be kept, even expired ones, because a
+/// replica still has to copy them. Called several times in a run, because replicas can come back at
+/// any time.
 pub type TombstonesKeptFrom<'a> = &'a dyn Fn() -> Offset;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -42,7 +42,8 @@ pub(super) struct Rules<'a> {
 enum Remainder {
     /// The whole batch, byte for byte.
     Whole,
-    /// The marked records. `horizon` is set if the batch gets a delete horizon for its tombstones or its marker.
+    /// The marked records. `horizon` is set if the batch gets a delete horizon for its tombstones
+    /// or its marker.
     Part { horizon: Option<TimestampMs> },
     /// The header, because it contains state of its producer.
     Header,
@@ -75,8 +76,8 @@ impl Default for Rewrite {
 }
 
 impl Rewrite {
-    /// Appends what remains of `source` to `output`. `first` is the old segment with the same base offset as the new
-    /// one, `segment` is the one that is read. Calls `pace` for each batch.
+    /// Appends what remains of `source` to `output`. `first` is the old segment with the same base
+    /// offset as the new one, `segment` is the one that is read. Calls `pace` for each batch.
     pub(super) fn segment(
         &mut self,
         source: &mut Source<'_>,
@@ -106,7 +107,8 @@ impl Rewrite {
                         output.is_changed = true;
                         output.push(first, |target| self.rewriter.finish(target))
                     } else {
-                        // Replicas compare checksums, so a batch that keeps all its records must keep its bytes.
+                        // Replicas compare checksums, so a batch that keeps all its records must
+                        // keep its bytes.
                         output.push(first, |target| {
                             target.extend_from_slice(batch.bytes());
                             *header
@@ -175,8 +177,8 @@ impl Rewrite {
         Ok((remainder, records))
     }
 
-    /// A marker that is no longer needed expires like a tombstone: readers and replicas that have seen batches of its
-    /// transaction get the time to reach it.
+    /// A marker that is no longer needed expires like a tombstone: readers and replicas that have
+    /// seen batches of its transaction get the time to reach it.
     fn decide_marker(
         &mut self,
         header: &BatchHeader,
@@ -223,8 +225,8 @@ impl Rewrite {
         for record in records {
             let record = record.map_err(|it| source.corrupt(&it))?;
             let is_tombstone = record.key.is_some() && record.value.is_none();
-            // A tombstone with a later record of its key can always be removed: a replica without it gets the later
-            // record.
+            // A tombstone with a later record of its key can always be removed: a replica without
+            // it gets the later record.
             let is_superseded = is_superseded(&record, rules);
             let is_over = is_tombstone && expired && record.offset < rules.tombstones_kept_from;
             if is_over && !is_superseded {
@@ -255,8 +257,8 @@ impl Rewrite {
         self.rewriter.begin(header, horizon);
         for (record, stays) in records.iter().flatten().zip(&self.stays) {
             if *stays && !self.rewriter.keep(&record) {
-                // The record's time is too far from the horizon to be encoded in the same batch. Keep these tombstones
-                // forever.
+                // The record's time is too far from the horizon to be encoded in the same batch.
+                // Keep these tombstones forever.
                 return self.begin(header, records, None);
             }
         }

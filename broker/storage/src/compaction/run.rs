@@ -1,10 +1,11 @@
 //! One compaction run: several passes up to the planned end, each over groups of segments.
 //!
-//! A pass reads keys from the end of the last pass, as many as the memory limit allows, and then rewrites all segments
-//! below that point. Each group of neighbouring segments becomes one segment, oldest first. So all records older than a
-//! tombstone are durably removed before the tombstone's batch gets its horizon, and so are all batches of a transaction
-//! before its marker gets one. A horizon counts only once a pass has recorded its end above the
-//! batch, so the pass after a crash sets the horizon again.
+//! A pass reads keys from the end of the last pass, as many as the memory limit allows, and then
+//! rewrites all segments below that point. Each group of neighbouring segments becomes one segment,
+//! oldest first. So all records older than a tombstone are durably removed before the tombstone's
+//! batch gets its horizon, and so are all batches of a transaction before its marker gets one. A
+//! horizon counts only once a pass has recorded its end above the batch, so the pass after a crash
+//! sets the horizon again.
 
 use std::collections::HashSet;
 use std::io;
@@ -40,8 +41,9 @@ impl LogReader {
         Offset::new(self.shared.cleaned_end.load(Ordering::Acquire))
     }
 
-    /// Expired tombstones and markers below this offset may have been removed. A replica with records that ends below it
-    /// must start over: it would otherwise keep records whose deletion or abort it never saw.
+    /// Expired tombstones and markers below this offset may have been removed. A replica with
+    /// records that ends below it must start over: it would otherwise keep records whose deletion
+    /// or abort it never saw.
     pub fn removed_tombstones_end(&self) -> Offset {
         self.shared.compaction_progress().removed_tombstones_end
     }
@@ -74,8 +76,8 @@ impl LogReader {
     }
 }
 
-/// Compacts a log. `with_log` holds the writer's lock only briefly. `pace` gets the number of bytes read and written;
-/// it may wait, and returns false to stop the run.
+/// Compacts a log. `with_log` holds the writer's lock only briefly. `pace` gets the number of bytes
+/// read and written; it may wait, and returns false to stop the run.
 pub fn compact(
     reader: &LogReader,
     with_log: WithLog<'_>,
@@ -107,7 +109,8 @@ pub fn compact(
         sum: CompactionStats::default(),
     };
     let mut from = plan.from;
-    // Run at least one pass: already compacted segments may contain tombstones that have expired since.
+    // Run at least one pass: already compacted segments may contain tombstones that have expired
+    // since.
     while from < plan.end || run.sum.passes == 0 {
         let segments = reader.shared.segments.load_full();
         let pass = run.pass(&segments, (from, plan.end), &rules, pace);
@@ -134,7 +137,8 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Runs one pass with the keys from `from` on. Returns the offset up to which they fitted into memory.
+    /// Runs one pass with the keys from `from` on. Returns the offset up to which they fitted into
+    /// memory.
     fn pass(
         &mut self,
         segments: &Segments,
@@ -181,8 +185,9 @@ impl Run<'_> {
         Ok(map_end)
     }
 
-    /// Records the progress, unless the log was truncated since the run began: other records may have these offsets
-    /// now. A concurrent truncation waits for the lock and then lowers the recorded offsets.
+    /// Records the progress, unless the log was truncated since the run began: other records may
+    /// have these offsets now. A concurrent truncation waits for the lock and then lowers the
+    /// recorded offsets.
     fn record_progress(&self, to: CompactionProgress) -> Result<(), CompactionError> {
         let shared = &self.reader.shared;
         let exclusive = shared.exchange();
@@ -194,8 +199,8 @@ impl Run<'_> {
             let partition_dir = &shared.partition_dir;
             let tag = partition_dir.tag(Offset::ZERO);
             if let Err(error) = raised.save(&*partition_dir.fs, &partition_dir.path, tag) {
-                // Release the exchange lock first: `is_closed` takes the writer's lock, and the writer may be waiting
-                // for this one (deadlock).
+                // Release the exchange lock first: `is_closed` takes the writer's lock, and the
+                // writer may be waiting for this one (deadlock).
                 drop(exclusive);
                 return Err(self.report_checkpoint_error(error));
             }
@@ -230,8 +235,8 @@ impl Run<'_> {
             drop(shared.partition_dir.fs.remove(&path));
             return written;
         }
-        // Record this before the tombstones are removed, so that every replica that was away can be told, even after a
-        // crash.
+        // Record this before the tombstones are removed, so that every replica that was away can be
+        // told, even after a crash.
         let removed_tombstones_end = self.rewrite.removed_tombstones_end;
         if removed_tombstones_end > self.reader.removed_tombstones_end() {
             let noted =
@@ -239,8 +244,8 @@ impl Run<'_> {
             self.record_progress(noted)
                 .inspect_err(|_| drop(shared.partition_dir.fs.remove(&path)))?;
         }
-        // Ask again after recording it: a replica that came back before is included here, and one that comes back later
-        // sees the recorded offset.
+        // Ask again after recording it: a replica that came back before is included here, and one
+        // that comes back later sees the recorded offset.
         if (self.kept_from)() < removed_tombstones_end {
             drop(shared.partition_dir.fs.remove(&path));
             return Err(CompactionError::Interrupted);
@@ -279,7 +284,8 @@ impl Run<'_> {
         finished.map_err(|error| self.write_failed(output.path(), error))
     }
 
-    /// Reports a failed write to the directory: a full disk makes it read-only, any other error takes it offline.
+    /// Reports a failed write to the directory: a full disk makes it read-only, any other error
+    /// takes it offline.
     fn report_write_error(&self, error: CompactionError) -> CompactionError {
         match error {
             CompactionError::Io { action: "write", path, source } => {
@@ -289,7 +295,8 @@ impl Run<'_> {
         }
     }
 
-    /// Once the log is closed, its folder may be deleted. Errors there are then no failure of the disk.
+    /// Once the log is closed, its folder may be deleted. Errors there are then no failure of the
+    /// disk.
     fn unless_closed(&self, error: CompactionError) -> CompactionError {
         if self.is_closed() { CompactionError::Closed } else { error }
     }

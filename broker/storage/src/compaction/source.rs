@@ -1,6 +1,7 @@
 //! Reads the batches of a closed segment in order and verifies each.
 //!
-//! Compaction replaces the only copy on this disk by what it reads, so damaged, foreign or discontinuous batches must stop it.
+//! Compaction replaces the only copy on this disk by what it reads, so damaged, foreign or
+//! discontinuous batches must stop it.
 
 use std::io;
 use std::path::PathBuf;

@@ -7,9 +7,10 @@
 //!     <base>.log             renamed, folder synced: done
 //! ```
 //!
-//! Readers get the new segment by one replacement of the list, under the writer's lock and before the first rename.
-//! Those that still hold an old segment continue to read it. `Shared::exchange` stays locked until the last rename, so
-//! that nothing else deletes or truncates files in the folder.
+//! Readers get the new segment by one replacement of the list, under the writer's lock and before
+//! the first rename. Those that still hold an old segment continue to read it. `Shared::exchange`
+//! stays locked until the last rename, so that nothing else deletes or truncates files in the
+//! folder.
 
 use std::path::PathBuf;
 use std::sync::{Arc, MutexGuard};
@@ -102,8 +103,8 @@ impl<'a> FileChain<'a> {
     }
 }
 
-/// Replaces the segments of `group` by the file in `output`, which is synced. `damage` is what it still lacks. `keeps`
-/// selects the entries for its aborted index.
+/// Replaces the segments of `group` by the file in `output`, which is synced. `damage` is what it
+/// still lacks. `keeps` selects the entries for its aborted index.
 pub(super) fn exchange(
     reader: &LogReader,
     with_log: WithLog<'_>,
@@ -169,7 +170,8 @@ fn hold_index(segment: &Segment, index: IndexBuilder) {
     segment.times_mut().keep_in_memory(times);
 }
 
-/// Replaces `group` by the new segment in the list. Returns false if the list has changed meanwhile.
+/// Replaces `group` by the new segment in the list. Returns false if the list has changed
+/// meanwhile.
 fn replace_in_list(log: &Log, group: &[&Arc<Segment>], new: &Arc<Segment>) -> bool {
     let list = log.shared.segments.load_full();
     let at = list.as_slice().iter().position(|segment| segment.base_offset() == new.base_offset());

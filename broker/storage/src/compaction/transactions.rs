@@ -6,8 +6,9 @@
 //!     later:   a1    COMMIT |          | b3 COMMIT
 //! ```
 //!
-//! Invariant: a batch of a transaction is always followed by the marker of that transaction. Without the marker, the batch
-//! would belong to the producer's next transaction, or hold the last stable offset back.
+//! Invariant: a batch of a transaction is always followed by the marker of that transaction.
+//! Without the marker, the batch would belong to the producer's next transaction, or hold the last
+//! stable offset back.
 
 use std::collections::{BTreeMap, HashSet};
 

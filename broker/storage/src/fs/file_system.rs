@@ -18,14 +18,16 @@ pub struct Space {
     pub total: u64,
     /// The space available to this process.
     pub free: u64,
-    /// The number of files and folders that can still be created; `None` if the file system does not count them.
+    /// The number of files and folders that can still be created; `None` if the file system does
+    /// not count them.
     pub free_inodes: Option<u64>,
 }
 
 /// Syncs all files and names of a file system. Fails if any write has failed since it was prepared.
 pub type WholeSync = Box<dyn Fn() -> io::Result<()> + Send + Sync>;
 
-/// Files and folders by path. Changes of names are on stable storage only after [`FileSystem::sync_folder`].
+/// Files and folders by path. Changes of names are on stable storage only after
+/// [`FileSystem::sync_folder`].
 pub trait FileSystem: Debug + Send + Sync + 'static {
     /// Creates a file for reading and writing. Fails if it exists.
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>>;
@@ -33,8 +35,8 @@ pub trait FileSystem: Debug + Send + Sync + 'static {
     /// Opens a file for reading and writing.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>>;
 
-    /// Opens a file whose writes bypass the page cache, if the file system supports that. Positions, lengths and addresses must
-    /// be multiples of 4 KiB. The writes still need a sync.
+    /// Opens a file whose writes bypass the page cache, if the file system supports that.
+    /// Positions, lengths and addresses must be multiples of 4 KiB. The writes still need a sync.
     fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         self.open(path)
     }
@@ -45,8 +47,8 @@ pub trait FileSystem: Debug + Send + Sync + 'static {
     /// Deletes a file. Open files and maps keep its bytes.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Renames a file or folder within its folder. Atomically replaces an existing file: after a crash there is one or
-    /// the other.
+    /// Renames a file or folder within its folder. Atomically replaces an existing file: after a
+    /// crash there is one or the other.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Creates a folder and its parents. Succeeds if it exists.
@@ -71,12 +73,13 @@ pub trait FileSystem: Debug + Send + Sync + 'static {
     /// The space on the file system that contains `path`.
     fn space(&self, path: &Path) -> io::Result<Space>;
 
-    /// Identifies the boot of the machine, the mount, and the file at `path`, which is never changed. While the id stays the
-    /// same, anything written beside that file is at least in the page cache. `None` if the id is unknown.
+    /// Identifies the boot of the machine, the mount, and the file at `path`, which is never
+    /// changed. While the id stays the same, anything written beside that file is at least in the
+    /// page cache. `None` if the id is unknown.
     fn page_cache_id(&self, path: &Path) -> Option<String>;
 
-    /// Locks a file against other processes until the guard is dropped. Creates it if necessary. Fails with
-    /// [`io::ErrorKind::WouldBlock`] if another process holds the lock.
+    /// Locks a file against other processes until the guard is dropped. Creates it if necessary.
+    /// Fails with [`io::ErrorKind::WouldBlock`] if another process holds the lock.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;
 
     /// `None` if calls fail at once for lack of a resource.
@@ -87,15 +90,15 @@ pub trait FileSystem: Debug + Send + Sync + 'static {
 
 /// An open file. All reads and writes have explicit positions.
 pub trait File: Debug + Send + Sync + 'static {
-    /// Writes all `parts` one after the other, beginning at `position`. After an error, any part of them may have been
-    /// written.
+    /// Writes all `parts` one after the other, beginning at `position`. After an error, any part of
+    /// them may have been written.
     fn write_at(&self, position: u64, parts: &[&[u8]]) -> io::Result<()>;
 
     /// Fills `buffer`, unless the file ends before. Returns the number of bytes read.
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize>;
 
-    /// Like [`read_at`](Self::read_at), but fails with [`io::ErrorKind::WouldBlock`] instead of blocking on the disk,
-    /// as far as the file system supports it.
+    /// Like [`read_at`](Self::read_at), but fails with [`io::ErrorKind::WouldBlock`] instead of
+    /// blocking on the disk, as far as the file system supports it.
     fn read_nonblocking(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize>;
 
     /// Whether [`read_at`](Self::read_at) may block on the disk.
@@ -103,7 +106,8 @@ pub trait File: Debug + Send + Sync + 'static {
         true
     }
 
-    /// A hint that the range will not be read again soon and can leave the page cache. Affects only synced bytes.
+    /// A hint that the range will not be read again soon and can leave the page cache. Affects only
+    /// synced bytes.
     fn forget(&self, position: u64, bytes: u64);
 
     /// The file's length in bytes, without preallocated blocks.
@@ -112,15 +116,15 @@ pub trait File: Debug + Send + Sync + 'static {
     /// Truncates the file, or extends it by zeros. Releases the blocks after the new end.
     fn set_length(&self, bytes: u64) -> io::Result<()>;
 
-    /// Reserves blocks up to `end` without changing the length. Fails with [`io::ErrorKind::Unsupported`] if the file
-    /// system cannot do it.
+    /// Reserves blocks up to `end` without changing the length. Fails with
+    /// [`io::ErrorKind::Unsupported`] if the file system cannot do it.
     fn preallocate(&self, end: u64) -> io::Result<()>;
 
     /// Syncs the file's bytes and length to stable storage.
     fn sync(&self) -> io::Result<()>;
 
-    /// Maps the first `bytes` bytes read-only. The map can be longer than the file; its rest becomes readable as the
-    /// file grows.
+    /// Maps the first `bytes` bytes read-only. The map can be longer than the file; its rest
+    /// becomes readable as the file grows.
     fn map(&self, bytes: usize) -> io::Result<Arc<dyn Map>>;
 }
 
@@ -164,20 +168,23 @@ pub(super) use forward_to_file;
 
 /// A read-only map of a file, which exists as long as one of its slices.
 pub trait Map: Debug + Send + Sync + 'static {
-    /// Returns `bytes` bytes from `position` on, without a copy. The range must be below the file's written length.
-    /// Touching them may raise a signal, so clippy bans this method outside of `LogSlice`.
+    /// Returns `bytes` bytes from `position` on, without a copy. The range must be below the file's
+    /// written length. Touching them may raise a signal, so clippy bans this method outside of
+    /// `LogSlice`.
     ///
     /// # Panics
     /// If the range exceeds the map.
     fn slice(self: Arc<Self>, position: usize, bytes: usize) -> Bytes;
 
-    /// Whether the range can be read without blocking on the disk, as far as the file system can tell.
+    /// Whether the range can be read without blocking on the disk, as far as the file system can
+    /// tell.
     fn is_resident(&self, position: usize, bytes: usize) -> bool;
 
     /// Loads the range into memory. Blocks on the disk.
     fn populate(&self, position: usize, bytes: usize) -> io::Result<()>;
 
-    /// Fills `buffer` from `position` on through the file. Fails where touching the map would raise a signal.
+    /// Fills `buffer` from `position` on through the file. Fails where touching the map would raise
+    /// a signal.
     fn read(&self, position: usize, buffer: &mut [u8]) -> io::Result<()>;
 
     /// The addresses of the map in memory; empty if its slices are copies.

@@ -1,11 +1,13 @@
 //! A read-only map of one file.
 //!
-//! Owns the only unsafe code of the project: making a slice of a range of the map. Never writes to a map, and touches
-//! only requested bytes: a map may be longer than the file, and touching a page after the file's end raises `SIGBUS`.
+//! Owns the only unsafe code of the project: making a slice of a range of the map. Never writes to
+//! a map, and touches only requested bytes: a map may be longer than the file, and touching a page
+//! after the file's end raises `SIGBUS`.
 //!
-//! Invariants: when a slice is made, its bytes are below the file's written length. They do not change afterwards,
-//! because the log only appends. The file is not truncated below them while they are held, because a truncation only
-//! seals the segment. The lock file of the log directory keeps other brokers away.
+//! Invariants: when a slice is made, its bytes are below the file's written length. They do not
+//! change afterwards, because the log only appends. The file is not truncated below them while they
+//! are held, because a truncation only seals the segment. The lock file of the log directory keeps
+//! other brokers away.
 #![expect(
     unsafe_code,
     reason = "a slice of mapped memory cannot be made without; see SAFETY below"
@@ -23,8 +25,9 @@ use memmap2::{MmapOptions, MmapRaw};
 use super::file_system::Map;
 use super::system::system;
 
-/// The distance between the bytes that [`Map::is_resident`] checks. The kernel reads ahead and reclaims pages in pieces
-/// of about this size; checking each page of 1 MiB would need 256 system calls.
+/// The distance between the bytes that [`Map::is_resident`] checks. The kernel reads ahead and
+/// reclaims pages in pieces of about this size; checking each page of 1 MiB would need 256 system
+/// calls.
 const PROBE_BYTES: usize = 64 * 1024;
 
 /// The smallest size of a page.
@@ -33,7 +36,8 @@ const PAGE_BYTES_MIN: usize = 4096;
 /// The size of one read if the kernel cannot populate a map.
 const READ_BYTES: usize = 64 * 1024;
 
-/// The map, and its file for checks and reads that must return an error instead of raising a signal.
+/// The map, and its file for checks and reads that must return an error instead of raising a
+/// signal.
 #[derive(Debug)]
 pub(super) struct FileMap {
     memory: MmapRaw,
@@ -56,8 +60,9 @@ impl FileMap {
         );
     }
 
-    /// Whether the byte at `position` is in the page cache. Returns true if the system cannot tell: file systems in
-    /// memory never block, and on overlayfs or macOS every read would otherwise go through the read pool.
+    /// Whether the byte at `position` is in the page cache. Returns true if the system cannot tell:
+    /// file systems in memory never block, and on overlayfs or macOS every read would otherwise go
+    /// through the read pool.
     fn is_byte_resident(&self, position: usize) -> bool {
         let Ok(position) = u64::try_from(position) else {
             return false;
@@ -132,10 +137,11 @@ struct Region {
 impl AsRef<[u8]> for Region {
     fn as_ref(&self) -> &[u8] {
         self.map.assert_within(self.position, self.bytes);
-        // SAFETY: the range is within the map (asserted), and the map lives as long as `self`. The memory is readable,
-        // initialised and unchanged while the slice lives: the caller of `slice` passed a range below the file's
-        // written length, bytes below it are never written again, and the file is not truncated below what a reader
-        // holds (see the invariants above). A `u8` has no alignment.
+        // SAFETY: the range is within the map (asserted), and the map lives as long as `self`. The
+        // memory is readable, initialised and unchanged while the slice lives: the caller of
+        // `slice` passed a range below the file's written length, bytes below it are never written
+        // again, and the file is not truncated below what a reader holds (see the invariants
+        // above). A `u8` has no alignment.
         unsafe {
             std::slice::from_raw_parts(self.map.memory.as_ptr().add(self.position), self.bytes)
         }

@@ -1,8 +1,9 @@
-//! The file system as traits, with an implementation for the operating system and a simulated disk for tests.
+//! The file system as traits, with an implementation for the operating system and a simulated disk
+//! for tests.
 //!
-//! Owns all maps and all system calls on log files. Everything above uses [`FileSystem`] and [`File`], so that the
-//! simulation runs the real log. Maps are never written to, and log bytes are read in user space only with
-//! [`File::read_at`].
+//! Owns all maps and all system calls on log files. Everything above uses [`FileSystem`] and
+//! [`File`], so that the simulation runs the real log. Maps are never written to, and log bytes are
+//! read in user space only with [`File::read_at`].
 
 mod aligned;
 mod file_system;

@@ -1,7 +1,7 @@
 //! The file system of the operating system.
 //!
-//! Owns every system call on log files, with `system/` for the calls that only Linux has. Returns errors as the kernel reports
-//! them, and never retries a failed sync.
+//! Owns every system call on log files, with `system/` for the calls that only Linux has. Returns
+//! errors as the kernel reports them, and never retries a failed sync.
 
 use std::fs;
 use std::io::{self, IoSlice, Read};
@@ -16,11 +16,12 @@ use super::file_system::{File, FileSystem, Map, Space, WholeSync, too_large};
 use super::mmap::FileMap;
 use super::system::system;
 
-/// The maximum size of one `pwritev`. Larger writes hold the file's lock in the kernel for longer, and were slower in
-/// measurements.
+/// The maximum size of one `pwritev`. Larger writes hold the file's lock in the kernel for longer,
+/// and were slower in measurements.
 const WRITE_BYTES: usize = 256 * 1024;
 
-/// The maximum number of parts in one `pwritev`. Each batch has two: a patched header and the records.
+/// The maximum number of parts in one `pwritev`. Each batch has two: a patched header and the
+/// records.
 const WRITE_PARTS: usize = 32;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -109,8 +110,8 @@ impl FileSystem for OsFileSystem {
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
         let mut options = fs::File::options();
         let file = options.read(true).write(true).create(true).truncate(false).open(path)?;
-        // `flock` ends with the process in any case, and it also excludes a second broker in the same process, which
-        // `fcntl` locks would not.
+        // `flock` ends with the process in any case, and it also excludes a second broker in the
+        // same process, which `fcntl` locks would not.
         file.try_lock()?;
         Ok(Box::new(file))
     }
@@ -224,7 +225,8 @@ impl<'a> Rest<'a> {
         Self { started: &[], parts }
     }
 
-    /// Puts the next bytes, at most [`WRITE_BYTES`], into `slices`. Returns the number of slices used.
+    /// Puts the next bytes, at most [`WRITE_BYTES`], into `slices`. Returns the number of slices
+    /// used.
     fn fill(&self, slices: &mut [IoSlice<'a>; WRITE_PARTS]) -> usize {
         let parts = std::iter::once(self.started).chain(self.parts.iter().copied());
         let mut room = WRITE_BYTES;

@@ -1,7 +1,8 @@
 //! A file system that waits for descriptors instead of failing.
 //!
-//! An `open` that gets no descriptor has changed nothing, so it can be repeated. Its caller may be in the middle of a
-//! truncation, or may take an unreadable file for a damaged file. So no caller sees the error, and the disk only seems slow.
+//! An `open` that gets no descriptor has changed nothing, so it can be repeated. Its caller may be
+//! in the middle of a truncation, or may take an unreadable file for a damaged file. So no caller
+//! sees the error, and the disk only seems slow.
 
 use std::io;
 use std::path::{Path, PathBuf};

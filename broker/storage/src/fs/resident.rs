@@ -1,7 +1,7 @@
 //! A file whose reads never block on the disk.
 //!
-//! Tasks that serve many connections read through it. If a read fails with `WouldBlock`, a thread that may block
-//! repeats it.
+//! Tasks that serve many connections read through it. If a read fails with `WouldBlock`, a thread
+//! that may block repeats it.
 
 use std::io;
 use std::sync::Arc;

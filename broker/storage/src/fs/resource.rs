@@ -45,7 +45,8 @@ impl fmt::Display for Resource {
 
 /// Waits for resources. This package reads no clock, so the broker implements it.
 pub trait Waiter: Debug + Send + Sync + 'static {
-    /// Calls `retry` after pauses until it returns true, or until the broker stops. `path` is the file that has to wait.
+    /// Calls `retry` after pauses until it returns true, or until the broker stops. `path` is the
+    /// file that has to wait.
     fn wait(&self, resource: Resource, path: &Path, retry: &mut dyn FnMut() -> bool);
 
     /// Whether a thread is in [`wait`](Self::wait), possibly with a lock.

@@ -1,7 +1,8 @@
 //! A file whose unreadable pages are read as wrong bytes.
 //!
-//! A disk reports a bad sector as an I/O error. Through this file the batches in the sector fail their checks instead, so
-//! they are recorded and repaired like all other damage. Use it only to read batches that are verified afterwards.
+//! A disk reports a bad sector as an I/O error. Through this file the batches in the sector fail
+//! their checks instead, so they are recorded and repaired like all other damage. Use it only to
+//! read batches that are verified afterwards.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,10 +16,12 @@ use super::file_system::{File, Map, forward_to_file};
 /// The unit in which the page cache fails.
 const PAGE_BYTES: usize = 4096;
 
-/// With more unreadable pages the whole disk has failed, and the error is returned. Each failure may take seconds.
+/// With more unreadable pages the whole disk has failed, and the error is returned. Each failure
+/// may take seconds.
 const BAD_PAGES_MAX: usize = 256;
 
-/// Replaces unreadable bytes. Not zero, which is common in records: such a batch would pass its checks and stay unreadable.
+/// Replaces unreadable bytes. Not zero, which is common in records: such a batch would pass its
+/// checks and stay unreadable.
 const FILLER: u8 = 0xA5;
 
 /// Whether the disk could not read the bytes.

@@ -1,4 +1,5 @@
-//! The common behaviour of all file systems: one suite that runs against the real and the simulated one.
+//! The common behaviour of all file systems: one suite that runs against the real and the simulated
+//! one.
 #![expect(clippy::disallowed_methods, reason = "these tests look into maps")]
 
 use std::io::{ErrorKind, IoSlice};

@@ -18,7 +18,8 @@ const DIRTY_BYTES_PER_LOG_MAX: u64 = 512 * 1024;
 /// needs this many free inodes, and a block for each inode.
 const FREE_INODES_PER_LOG_MIN: u64 = 8;
 
-/// Invariant: nothing may rely on a deferred sync before [`complete`](Self::complete) has succeeded.
+/// Invariant: nothing may rely on a deferred sync before [`complete`](Self::complete) has
+/// succeeded.
 pub(crate) struct Syncs {
     whole: Option<WholeSync>,
     has_deferred: AtomicBool,
@@ -29,7 +30,8 @@ impl Syncs {
         Self { whole: None, has_deferred: AtomicBool::new(false) }
     }
 
-    /// Shares the syncs of logs in `dir` if that is safe and saves time. Each log has one of `paths`.
+    /// Shares the syncs of logs in `dir` if that is safe and saves time. Each log has one of
+    /// `paths`.
     pub(crate) fn of_many(fs: &dyn FileSystem, dir: &Path, paths: &[PathBuf]) -> Self {
         let inodes = paths.len() as u64 * FREE_INODES_PER_LOG_MIN;
         let suffices = |space: Space| {

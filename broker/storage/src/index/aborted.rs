@@ -1,4 +1,5 @@
-//! The `.aborted` file of a segment: the transactions that the abort markers in the segment have ended.
+//! The `.aborted` file of a segment: the transactions that the abort markers in the segment have
+//! ended.
 //!
 //! ```text
 //!     0  8   the offset at which the covered part of the segment ends
@@ -8,7 +9,8 @@
 //!   end  4   only in version 2: the tag of the file
 //! ```
 //!
-//! This is the content of a checkpoint. Kafka's `.txnindex` is not used, because it cannot show that it is incomplete.
+//! This is the content of a checkpoint. Kafka's `.txnindex` is not used, because it cannot show
+//! that it is incomplete.
 
 use thalweg_protocol::{Offset, ProducerId};
 
@@ -35,7 +37,8 @@ pub struct AbortedFile {
 }
 
 impl AbortedFile {
-    /// More than the entries for a segment of the largest size that has nothing but aborted transactions.
+    /// More than the entries for a segment of the largest size that has nothing but aborted
+    /// transactions.
     pub(crate) const BYTES_MAX: usize = 1 << 30;
 
     pub fn encode(&self) -> Vec<u8> {

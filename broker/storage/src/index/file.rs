@@ -50,8 +50,8 @@ impl IndexFile<'_> {
     }
 }
 
-/// The last of the first `count` entries for which `holds` is true. In a damaged file the result can be any entry or
-/// none.
+/// The last of the first `count` entries for which `holds` is true. In a damaged file the result
+/// can be any entry or none.
 pub(crate) fn search<E: Entry>(
     file: &IndexFile<'_>,
     count: u64,

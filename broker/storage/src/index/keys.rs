@@ -1,12 +1,13 @@
-//! The `.keys` file of a segment: a sequence of runs, each of which lists the keys of consecutive batches.
+//! The `.keys` file of a segment: a sequence of runs, each of which lists the keys of consecutive
+//! batches.
 //!
 //! ```text
 //!     | header | slot slot slot | entries entries entries | header | ...
 //!                ^ the directory: one slot for each bucket of entries
 //! ```
 //!
-//! A lookup reads the header, one slot and one bucket. The checksum of a bucket also covers the header, so that bytes of
-//! another run never pass. `docs/formats/disk-format.md` has the fields.
+//! A lookup reads the header, one slot and one bucket. The checksum of a bucket also covers the
+//! header, so that bytes of another run never pass. `docs/formats/disk-format.md` has the fields.
 
 use std::io::{self, Read};
 use std::ops::Range;
@@ -17,8 +18,8 @@ use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::state::checkpoint::{self, CheckpointFormat, Damage, HEAD_BYTES};
 
-/// The suffix after the segment's base offset. It is no `FileKind`, so that the file counts as a companion of its segment
-/// and is deleted with it.
+/// The suffix after the segment's base offset. It is no `FileKind`, so that the file counts as a
+/// companion of its segment and is deleted with it.
 pub const KEY_INDEX_SUFFIX: &str = ".keys";
 
 const CONTENT_BYTES: usize = 44;
@@ -98,8 +99,9 @@ impl KeyRun {
         self.entry_position(self.entries)
     }
 
-    /// Whether the segment still has the run's last batch. The batches before it are then the same, too: two logs that have
-    /// a batch with the same offset and leader epoch agree up to it, and a rewrite of earlier batches moves it.
+    /// Whether the segment still has the run's last batch. The batches before it are then the same,
+    /// too: two logs that have a batch with the same offset and leader epoch agree up to it, and a
+    /// rewrite of earlier batches moves it.
     pub(crate) fn ends_with(&self, position: u64, header: &BatchHeader) -> bool {
         let last_offset = header.base_offset.get().checked_add(header.last_offset_delta.into());
         (position, last_offset) == (self.last_position, Some(self.end.get() - 1))

@@ -1,12 +1,12 @@
 //! The sparse indexes of a segment: where an offset or a time is, in Kafka's file formats.
 //!
-//! Owns the entries, their files and the search in them. An entry is a hint: the batch at its position is checked
-//! before the entry is used, and a missing, short or wrong index is rebuilt from the segment. A failed write to an
-//! index file is counted, but never fails an append.
+//! Owns the entries, their files and the search in them. An entry is a hint: the batch at its
+//! position is checked before the entry is used, and a missing, short or wrong index is rebuilt
+//! from the segment. A failed write to an index file is counted, but never fails an append.
 //!
-//! `aborted.rs` is the format of the third index, that of aborted transactions. Its entries are no hints. `keys.rs` is
-//! the format of the key index, which `search/` builds and uses. `checksum_list.rs` records which batches belong to the
-//! segment.
+//! `aborted.rs` is the format of the third index, that of aborted transactions. Its entries are no
+//! hints. `keys.rs` is the format of the key index, which `search/` builds and uses.
+//! `checksum_list.rs` records which batches belong to the segment.
 //!
 //! Invariants: the entries in memory continue those in the file; both rise from entry to entry.
 

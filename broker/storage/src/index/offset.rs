@@ -2,7 +2,8 @@
 
 use super::file::Entry;
 
-/// The position of a batch. Eight bytes in the file: `relative last offset i32, position i32`, big-endian.
+/// The position of a batch. Eight bytes in the file: `relative last offset i32, position i32`,
+/// big-endian.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OffsetEntry {
     /// The batch's last offset minus the segment's base offset; never negative.

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use super::file::{Entry, IndexFile, count_in_file, read_entry, size};
 use crate::fs::File;
 
-/// Entries kept in memory before the older half is written to the file. With the default interval, lookups in the last
-/// mebibyte of a log do not read the index file.
+/// Entries kept in memory before the older half is written to the file. With the default interval,
+/// lookups in the last mebibyte of a log do not read the index file.
 const TAIL_MAX: usize = 512;
 
 /// Entries written at once.
@@ -21,7 +21,8 @@ const GROUP: usize = TAIL_MAX / 2;
 /// The result of a search in memory.
 pub(crate) enum IndexSearch<E> {
     Found(E),
-    /// The entry is among the first entries of the file, as many as given here; see [`search`](super::search).
+    /// The entry is among the first entries of the file, as many as given here; see
+    /// [`search`](super::search).
     InFile(u64),
 }
 
@@ -84,7 +85,8 @@ impl<E: Entry> Sparse<E> {
         self.write_out(file, self.tail.len());
     }
 
-    /// Writes all entries and truncates the file to them. If this fails, the file has missing or surplus entries.
+    /// Writes all entries and truncates the file to them. If this fails, the file has missing or
+    /// surplus entries.
     pub(crate) fn flush(&mut self, file: &IndexFile<'_>) {
         self.write_all(file);
         self.tail.shrink_to_fit();
@@ -92,7 +94,8 @@ impl<E: Entry> Sparse<E> {
             let open = file.open_or_create()?;
             if open.length()? == self.bytes() { Ok(()) } else { open.set_length(self.bytes()) }
         };
-        // At the next start, surplus entries would count as valid until a lookup finds that they do not match.
+        // At the next start, surplus entries would count as valid until a lookup finds that they do
+        // not match.
         drop(truncate());
     }
 
@@ -111,8 +114,8 @@ impl<E: Entry> Sparse<E> {
         }
     }
 
-    /// Replaces the entries of the file by `rebuilt`, keeps the later ones in memory, and writes a new file. `follows`
-    /// returns whether an entry in memory comes after all rebuilt ones.
+    /// Replaces the entries of the file by `rebuilt`, keeps the later ones in memory, and writes a
+    /// new file. `follows` returns whether an entry in memory comes after all rebuilt ones.
     pub(crate) fn replace(
         &mut self,
         file: &IndexFile<'_>,
@@ -127,8 +130,8 @@ impl<E: Entry> Sparse<E> {
         self.write_out(file, older);
     }
 
-    /// Removes all entries from the first one for which `keep` is false. `keep` must be monotonic: true for the first
-    /// entries, false for the rest.
+    /// Removes all entries from the first one for which `keep` is false. `keep` must be monotonic:
+    /// true for the first entries, false for the rest.
     pub(crate) fn truncate(&mut self, file: &IndexFile<'_>, keep: impl Fn(&E) -> bool) {
         let in_tail = self.tail.partition_point(&keep);
         self.tail.truncate(in_tail);
@@ -139,8 +142,8 @@ impl<E: Entry> Sparse<E> {
         }
     }
 
-    /// Searches memory for the last entry for which `holds` is true. `holds` must be monotonic: true for the first
-    /// entries, false for the rest.
+    /// Searches memory for the last entry for which `holds` is true. `holds` must be monotonic:
+    /// true for the first entries, false for the rest.
     pub(crate) fn search_memory(&self, holds: impl Fn(&E) -> bool) -> IndexSearch<E> {
         let found = self.tail.partition_point(holds).checked_sub(1);
         found

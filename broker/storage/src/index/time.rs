@@ -4,13 +4,15 @@ use thalweg_protocol::TimestampMs;
 
 use super::file::Entry;
 
-/// The largest timestamp up to a batch. Twelve bytes in the file: `timestamp i64, relative last offset i32`,
-/// big-endian. Timestamps rise strictly from entry to entry.
+/// The largest timestamp up to a batch. Twelve bytes in the file:
+/// `timestamp i64, relative last offset i32`, big-endian. Timestamps rise strictly from entry to
+/// entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TimeEntry {
     /// The largest timestamp of the segment so far.
     pub(crate) timestamp: TimestampMs,
-    /// The last offset of the batch that has this timestamp, minus the segment's base offset; never negative.
+    /// The last offset of the batch that has this timestamp, minus the segment's base offset; never
+    /// negative.
     pub(crate) relative: u32,
 }
 

@@ -1,4 +1,5 @@
-//! The files of a journal: `journal/000.journal` and so on. Their numbers say nothing about the order of their frames.
+//! The files of a journal: `journal/000.journal` and so on. Their numbers say nothing about the
+//! order of their frames.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,7 +10,8 @@ use crate::fs::{AlignedBuffer, File, FileSystem};
 
 pub const JOURNAL_FOLDER: &str = "journal";
 
-/// The last journal in which a start found damage. It is kept for administrators, and never read again.
+/// The last journal in which a start found damage. It is kept for administrators, and never read
+/// again.
 pub(crate) const DAMAGED_JOURNAL_FOLDER: &str = "journal.damaged";
 
 const EXTENSION: &str = "journal";
@@ -40,7 +42,8 @@ impl JournalFiles {
         self.folder().join(format!("{:03}.{EXTENSION}", number.0))
     }
 
-    /// Creates a file of zeros, and syncs it with its name. The caller syncs the name of the folder.
+    /// Creates a file of zeros, and syncs it with its name. The caller syncs the name of the
+    /// folder.
     pub(super) fn create(&self, number: FileNumber, bytes: usize) -> io::Result<()> {
         let path = self.path(number);
         self.fs.create_folder(&self.folder())?;
@@ -79,7 +82,8 @@ impl JournalFiles {
         self.fs.rename(&self.folder(), &aside)
     }
 
-    /// Removes a journal that is out of use. Files that remain do no harm, because the next journal has another id.
+    /// Removes a journal that is out of use. Files that remain do no harm, because the next journal
+    /// has another id.
     pub(crate) fn remove(&self) {
         let checkpoint = self.dir.join(JOURNAL_CHECKPOINT_FILE);
         if self.fs.exists(&checkpoint) {

@@ -135,7 +135,8 @@ impl FrameHeader {
         })
     }
 
-    /// The entries of the frame at the start of `bytes`, each with the range of its content. `None` if any is not intact.
+    /// The entries of the frame at the start of `bytes`, each with the range of its content. `None`
+    /// if any is not intact.
     pub(super) fn entries(&self, bytes: &[u8]) -> Option<Vec<(Entry, Range<usize>)>> {
         let mut rest = bytes.get(FRAME_HEADER_BYTES..)?.get(..self.entry_bytes)?;
         if crc32fast::hash(rest) != self.entries_crc {

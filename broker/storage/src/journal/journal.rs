@@ -103,8 +103,9 @@ impl Journal {
         self.ledger.locked().set_affordable(bytes);
     }
 
-    /// Makes the tails of the first logs durable with one frame. Returns a result for at least one log: its tail, or `None` if
-    /// the log has to be synced in place. After an error the journal must not be used again.
+    /// Makes the tails of the first logs durable with one frame. Returns a result for at least one
+    /// log: its tail, or `None` if the log has to be synced in place. After an error the journal
+    /// must not be used again.
     pub(crate) fn copy(&self, logs: &[Arc<dyn JournaledLog>]) -> io::Result<Vec<Option<Tail>>> {
         let mut writer = self.writer.locked();
         let (place, mut tails) = self.plan_frame(logs)?;
@@ -126,8 +127,8 @@ impl Journal {
         Ok(tails)
     }
 
-    /// Takes the tails and records their entries under one lock. So a log that withdraws either finds its entry, whose bytes
-    /// its sync then covers, or gets none.
+    /// Takes the tails and records their entries under one lock. So a log that withdraws either
+    /// finds its entry, whose bytes its sync then covers, or gets none.
     fn plan_frame(
         &self,
         logs: &[Arc<dyn JournaledLog>],
@@ -165,7 +166,8 @@ impl Journal {
         Ok((Some(place), tails))
     }
 
-    /// Call this before a sync in place, and pass the result to [`synced_in_place`](Self::synced_in_place).
+    /// Call this before a sync in place, and pass the result to
+    /// [`synced_in_place`](Self::synced_in_place).
     pub(crate) fn next_frame(&self) -> FrameNumber {
         self.ledger.locked().next_frame()
     }
@@ -178,7 +180,8 @@ impl Journal {
         }
     }
 
-    /// The log of this partition, if the journal may have the only durable copy of some of its bytes.
+    /// The log of this partition, if the journal may have the only durable copy of some of its
+    /// bytes.
     pub(crate) fn write_back_of(&self, partition: TopicPartition) -> Option<WriteBack> {
         let ledger = self.ledger.locked();
         ledger.log(partition).filter(|_| ledger.is_waiting(partition))?.upgrade().map(WriteBack)
@@ -189,7 +192,8 @@ impl Journal {
         Withdrawal { journal: self, partition }
     }
 
-    /// Voids the entries of logs that are synced in place or deleted. Returns whether that needs a new checkpoint.
+    /// Voids the entries of logs that are synced in place or deleted. Returns whether that needs a
+    /// new checkpoint.
     pub(crate) fn void(&self, partitions: &[TopicPartition]) -> bool {
         let mut ledger = self.ledger.locked();
         partitions.iter().fold(false, |is_needed, partition| ledger.void(*partition) | is_needed)
@@ -199,7 +203,8 @@ impl Journal {
         self.ledger.locked().is_checkpoint_due()
     }
 
-    /// Has `store` write the content of the checkpoint durably, then frees the files that it has passed.
+    /// Has `store` write the content of the checkpoint durably, then frees the files that it has
+    /// passed.
     pub(crate) fn checkpoint<E>(
         &self,
         store: impl FnOnce(&[u8]) -> Result<(), E>,
@@ -211,8 +216,8 @@ impl Journal {
         Ok(())
     }
 
-    /// Creates a file if the journal wants another file, and `has_space` accepts the size of that file. `before_use` runs once
-    /// the file is on stable storage. Call this from one thread.
+    /// Creates a file if the journal wants another file, and `has_space` accepts the size of that
+    /// file. `before_use` runs once the file is on stable storage. Call this from one thread.
     pub(crate) fn grow(
         &self,
         has_space: impl FnOnce(u64) -> bool,

@@ -1,5 +1,5 @@
-//! The decisions of a journal, as a pure state machine: where a frame goes, which log is written back next, which entries are
-//! void, and when a file may be reused.
+//! The decisions of a journal, as a pure state machine: where a frame goes, which log is written
+//! back next, which entries are void, and when a file may be reused.
 //!
 //! ```text
 //!     a log:   absent -> waiting: a frame takes its tail
@@ -11,8 +11,8 @@
 //!
 //! Never touches a file or reads a clock. One frame is in flight at a time.
 //!
-//! Invariants: stored start <= start <= end <= next frame; the start never passes an entry of a waiting log that is not
-//! synced in place; no free file has a frame at or above the stored start.
+//! Invariants: stored start <= start <= end <= next frame; the start never passes an entry of a
+//! waiting log that is not synced in place; no free file has a frame at or above the stored start.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -30,14 +30,16 @@ use super::limits::JournalLimits;
 /// The most free files that are kept ready.
 const SPARE_FILES_MAX: usize = 8;
 
-/// The pause between two write-backs while the journal is nearly empty. A write-back costs as much as several frames.
+/// The pause between two write-backs while the journal is nearly empty. A write-back costs as much
+/// as several frames.
 const PAUSE: Duration = Duration::from_millis(300);
 
 /// Bounds of a pass over all waiting logs, and so of the lag of their recovery points.
 const PASS_MIN: Duration = Duration::from_millis(500);
 const PASS_MAX: Duration = Duration::from_mins(5);
 
-/// The share of the journal's limits, in thousandths, from which on logs are written back without pauses.
+/// The share of the journal's limits, in thousandths, from which on logs are written back without
+/// pauses.
 const URGENT_FILL: usize = 750;
 
 /// The background work that a journal needs.
@@ -47,7 +49,8 @@ pub struct JournalWork {
     pub needs_maintenance: bool,
     /// That maintenance is a checkpoint.
     pub needs_checkpoint: bool,
-    /// The time between two write-backs; `None` if no log waits. Zero if the journal is about to be full.
+    /// The time between two write-backs; `None` if no log waits. Zero if the journal is about to be
+    /// full.
     pub write_back_pause: Option<Duration>,
 }
 
@@ -131,7 +134,8 @@ impl<L> Ledger<L> {
         self.full.len() + usize::from(self.active.is_some())
     }
 
-    /// The file to create now. A journal that uses many files fills them quickly, and so gets more spare files.
+    /// The file to create now. A journal that uses many files fills them quickly, and so gets more
+    /// spare files.
     pub(super) fn wanted_file(&self) -> Option<FileNumber> {
         let spare = (1 + 2 * self.full.len()).min(SPARE_FILES_MAX);
         let is_wanted = self.free.len() < spare && self.files() < self.limits.files_max;
@@ -147,7 +151,8 @@ impl<L> Ledger<L> {
         self.affordable_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
     }
 
-    /// Begins a frame for entries of `entry_bytes`, or for at least half a file of them. `None` if the journal is full.
+    /// Begins a frame for entries of `entry_bytes`, or for at least half a file of them. `None` if
+    /// the journal is full.
     pub(super) fn begin_frame(&mut self, entry_bytes: usize) -> Option<FramePlace> {
         let file_bytes = self.limits.file_bytes;
         let needed = frame_bytes(entry_bytes.min(file_bytes / 2));
@@ -168,7 +173,8 @@ impl<L> Ledger<L> {
             && (self.waiting.len() < self.limits.logs_max || self.is_waiting(partition))
     }
 
-    /// Records that the frame in flight has an entry of `partition`. Its bytes must be written to the segment already.
+    /// Records that the frame in flight has an entry of `partition`. Its bytes must be written to
+    /// the segment already.
     pub(super) fn add_entry(&mut self, partition: TopicPartition, log: L)
     where
         L: Clone,
@@ -199,7 +205,8 @@ impl<L> Ledger<L> {
         self.next
     }
 
-    /// A sync in place has ended. `covered` is the [`next_frame`](Self::next_frame) from before it began.
+    /// A sync in place has ended. `covered` is the [`next_frame`](Self::next_frame) from before it
+    /// began.
     pub(super) fn synced_in_place(&mut self, partition: TopicPartition, covered: FrameNumber) {
         let Some(member) = self.members.get(&partition) else { return };
         let needed_from = member.needed_from.map(|frame| frame.max(covered));
@@ -239,7 +246,8 @@ impl<L> Ledger<L> {
         }
     }
 
-    /// Voids the entries of a log that is synced in place or deleted. Returns whether that needs a new checkpoint.
+    /// Voids the entries of a log that is synced in place or deleted. Returns whether that needs a
+    /// new checkpoint.
     pub(super) fn void(&mut self, partition: TopicPartition) -> bool {
         self.set_needed_from(partition, None);
         let Some(member) = self.members.get_mut(&partition) else { return false };
@@ -286,8 +294,9 @@ impl<L> Ledger<L> {
         }
     }
 
-    /// The pause shrinks as the journal fills, so the write-back is only as fast as the producers require. It shrinks with the
-    /// cube of the free share, so that fast producers find their balance well before the journal is full.
+    /// The pause shrinks as the journal fills, so the write-back is only as fast as the producers
+    /// require. It shrinks with the cube of the free share, so that fast producers find their
+    /// balance well before the journal is full.
     fn write_back_pause(&self) -> Option<Duration> {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let logs = count(self.waiting.len());

@@ -8,11 +8,12 @@
 //!                     ^ start: a replay begins here      ^ end
 //! ```
 //!
-//! Owns the folder `journal/` and the content of `journal.checkpoint`. Never creates or shortens a segment, and never reads a
-//! batch. ADR 24 has the rules, `ledger.rs` decides by them, and `journal.rs` carries the decisions out. `scan.rs` and
-//! `replay.rs` run at a start.
+//! Owns the folder `journal/` and the content of `journal.checkpoint`. Never creates or shortens a
+//! segment, and never reads a batch. ADR 24 has the rules, `ledger.rs` decides by them, and
+//! `journal.rs` carries the decisions out. `scan.rs` and `replay.rs` run at a start.
 //!
-//! Invariant: each byte below a log's synced end is on stable storage in its segment, or in an entry that a replay applies.
+//! Invariant: each byte below a log's synced end is on stable storage in its segment, or in an
+//! entry that a replay applies.
 
 mod checkpoint;
 mod files;

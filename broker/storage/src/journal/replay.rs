@@ -1,4 +1,5 @@
-//! Writes the entries of a journal to their segments, and syncs the segments. A replay that is interrupted can be repeated.
+//! Writes the entries of a journal to their segments, and syncs the segments. A replay that is
+//! interrupted can be repeated.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -38,11 +39,13 @@ pub(crate) fn replay(
         let name = FileName::new(*base_offset, FileKind::Log);
         let path = name.path(&files.dir.join(FolderName::new(*partition).to_string()));
         let length = match files.fs.open(&path).and_then(|file| file.length()) {
-            // The name was on stable storage before its first entry, so the segment or its folder was deleted since.
+            // The name was on stable storage before its first entry, so the segment or its folder
+            // was deleted since.
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             length => length.map_err(|error| naming(&path, &error))?,
         };
-        // The replay fills the gap with zeros. Recovery may not read them, or may take them for a torn tail.
+        // The replay fills the gap with zeros. Recovery may not read them, or may take them for a
+        // torn tail.
         if scan.report.damage.is_none() && segment.pieces.iter().all(|it| it.target > length) {
             scan.report.shortened.insert(path.clone());
         }
@@ -59,7 +62,8 @@ pub(crate) fn replay(
     Ok(ends)
 }
 
-/// Writes the bytes even if the segment seems to have them: after a failed sync, its pages look clean but are not on the disk.
+/// Writes the bytes even if the segment seems to have them: after a failed sync, its pages look
+/// clean but are not on the disk.
 fn restore(
     files: &JournalFiles,
     scan: &Scan,

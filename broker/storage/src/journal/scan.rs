@@ -1,4 +1,5 @@
-//! Reads a journal after a crash: finds the entries to apply, and tells damage from a torn end. Changes no file.
+//! Reads a journal after a crash: finds the entries to apply, and tells damage from a torn end.
+//! Changes no file.
 //!
 //! ```text
 //!     frames 7 8 9 -      the end; frame 10 is torn, or was never written
@@ -29,7 +30,8 @@ pub struct JournalReport {
     pub bytes: u64,
     /// A description of synced data that is missing or damaged.
     pub damage: Option<String>,
-    /// Segments that ended before their first entry in an intact journal, so they have lost synced bytes. Set by a replay.
+    /// Segments that ended before their first entry in an intact journal, so they have lost synced
+    /// bytes. Set by a replay.
     pub shortened: BTreeSet<PathBuf>,
 }
 
@@ -61,7 +63,8 @@ pub(crate) struct Scan {
     synced_end: FrameNumber,
 }
 
-/// Reads the journal of the log directory `dir`, without replaying it. `None` if there is no journal.
+/// Reads the journal of the log directory `dir`, without replaying it. `None` if there is no
+/// journal.
 pub fn inspect_journal(fs: &Arc<dyn FileSystem>, dir: &Path) -> io::Result<Option<JournalReport>> {
     let load = || JournalCheckpoint::load(&**fs, dir).map_err(io::Error::other);
     let read =
@@ -111,14 +114,16 @@ pub(crate) fn scan(
     Ok(scan)
 }
 
-/// The journal of the first frame in the first file. Every journal fills that file with zeros before it has a checkpoint.
+/// The journal of the first frame in the first file. Every journal fills that file with zeros
+/// before it has a checkpoint.
 fn first_journal(files: &JournalFiles) -> Option<JournalId> {
     let mut header = [0; FRAME_HEADER_BYTES];
     files.fs.open(&files.path(FileNumber(0))).ok()?.read_at(0, &mut header).ok()?;
     FrameHeader::journal_of(&header)
 }
 
-/// Leaves out the files that were filled before the file with the start, so that a start reads only the frames that it needs.
+/// Leaves out the files that were filled before the file with the start, so that a start reads only
+/// the frames that it needs.
 fn without_old_files(
     files: Vec<Arc<dyn File>>,
     checkpoint: &JournalCheckpoint,

@@ -12,11 +12,13 @@ use crate::sync::PendingSync;
 pub(crate) trait JournaledLog: Debug + Send + Sync {
     fn partition(&self) -> TopicPartition;
 
-    /// The bytes that are not on stable storage. `None` if a copy of them is not enough to make the log durable. Never blocks.
+    /// The bytes that are not on stable storage. `None` if a copy of them is not enough to make the
+    /// log durable. Never blocks.
     fn tail(&self) -> Option<Tail>;
 
-    /// Copies the bytes of a tail from memory or from the page cache; false if they are not there. Bytes that the kernel has
-    /// evicted may have been lost on their way to the disk, which only a sync in place would report.
+    /// Copies the bytes of a tail from memory or from the page cache; false if they are not there.
+    /// Bytes that the kernel has evicted may have been lost on their way to the disk, which only a
+    /// sync in place would report.
     fn read_tail(&self, tail: &Tail, target: &mut [u8]) -> bool;
 
     /// Syncs the log in its own files. A failure takes the directory offline.

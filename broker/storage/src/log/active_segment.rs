@@ -1,4 +1,5 @@
-//! The active segment, as its only writer sees it: write position, reserved blocks, and when an index entry is due.
+//! The active segment, as its only writer sees it: write position, reserved blocks, and when an
+//! index entry is due.
 
 use std::io;
 use std::sync::Arc;
@@ -54,7 +55,8 @@ impl ActiveSegment {
         }
     }
 
-    /// Records the checksum and the timestamps of a batch written at the current position, and adds an index entry if one is due.
+    /// Records the checksum and the timestamps of a batch written at the current position, and adds
+    /// an index entry if one is due.
     pub(crate) fn record_batch(
         &mut self,
         found: &LocatedBatch,
@@ -81,8 +83,9 @@ impl ActiveSegment {
         (self.position + bytes).saturating_sub(self.segment.reserved_end())
     }
 
-    /// Reserves blocks for a batch of `bytes`, in growing steps and never past `segment_bytes`. Reserves only what the
-    /// batch needs if `has_room` returns false for the rest of the step. Returns whether it had to reserve any.
+    /// Reserves blocks for a batch of `bytes`, in growing steps and never past `segment_bytes`.
+    /// Reserves only what the batch needs if `has_room` returns false for the rest of the step.
+    /// Returns whether it had to reserve any.
     pub(crate) fn reserve(
         &self,
         bytes: u64,
@@ -95,13 +98,15 @@ impl ActiveSegment {
         let needed = self.position + bytes;
         let end = reserve_end(self.position, needed, segment_bytes);
         let end = if has_room(end - needed) { end } else { block_end(needed) };
-        // The file is about to be written. The descriptor that writes must also be the one that syncs.
+        // The file is about to be written. The descriptor that writes must also be the one that
+        // syncs.
         self.segment.mark_dirty(self.position);
         self.segment.reserve(end)?;
         Ok(true)
     }
 
-    /// Returns what should be prepared now, once for each need. `reserves` says whether blocks are reserved at all.
+    /// Returns what should be prepared now, once for each need. `reserves` says whether blocks are
+    /// reserved at all.
     pub(crate) fn preparation_request(
         &mut self,
         segment_bytes: u64,
@@ -149,7 +154,8 @@ pub(crate) fn block_end(bytes: u64) -> u64 {
     bytes.next_multiple_of(BLOCK_BYTES as u64)
 }
 
-/// Where a reservation that must cover `needed` ends: one step further, but not past the segment's end.
+/// Where a reservation that must cover `needed` ends: one step further, but not past the segment's
+/// end.
 fn reserve_end(written: u64, needed: u64, segment_bytes: u64) -> u64 {
     let limit = block_end(segment_bytes);
     block_end((written + reserve_step(written)).min(limit).max(needed))

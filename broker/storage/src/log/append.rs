@@ -6,8 +6,8 @@
 //! ```
 //!
 //! Owns the order of these steps. Never reads records: batches were validated before they get here.
-//! Invariants: the log end moves only after the batch is written and visible; an error leaves log end, epochs and
-//! producers unchanged.
+//! Invariants: the log end moves only after the batch is written and visible; an error leaves log
+//! end, epochs and producers unchanged.
 
 use std::borrow::Cow;
 use std::io;
@@ -45,7 +45,8 @@ impl Log {
         self.store(batch, None, epoch, now).map(AppendOutcome::Appended)
     }
 
-    /// Gives a new batch its offsets, writes it and publishes it. `marker` is its content if it is a marker.
+    /// Gives a new batch its offsets, writes it and publishes it. `marker` is its content if it is
+    /// a marker.
     pub(super) fn store(
         &mut self,
         batch: &CheckedBatch,
@@ -125,11 +126,11 @@ impl Log {
         }))
     }
 
-    /// Checks that a batch with the sequence numbers of a stored one is the same, by its checksum. If that differs, the
-    /// records have to be compared, which takes too long here.
+    /// Checks that a batch with the sequence numbers of a stored one is the same, by its checksum.
+    /// If that differs, the records have to be compared, which takes too long here.
     ///
-    /// Compares with the batch in the log, so that the check also works after a restart and on a new leader. It is
-    /// skipped if the stored batch was deleted, damaged or changed by compaction.
+    /// Compares with the batch in the log, so that the check also works after a restart and on a
+    /// new leader. It is skipped if the stored batch was deleted, damaged or changed by compaction.
     fn check_repeated(
         &self,
         batch: &CheckedBatch,
@@ -152,14 +153,15 @@ impl Log {
         Ok(Some(Repetition::new(batch.clone(), stored, self.reader())))
     }
 
-    /// Rejects batches that the indexes cannot address, and batches of an older leader. `epochs` are those of the log
-    /// up to the batch.
+    /// Rejects batches that the indexes cannot address, and batches of an older leader. `epochs`
+    /// are those of the log up to the batch.
     pub(super) fn check_fits(
         header: &BatchHeader,
         epochs: &mut Cow<'_, EpochTable>,
     ) -> Result<(), AppendError> {
         let (at, count) = (header.base_offset, header.record_count);
-        // `batch_bytes_max` may have been lowered since the batch was sent, so only the format's limit applies here.
+        // `batch_bytes_max` may have been lowered since the batch was sent, so only the format's
+        // limit applies here.
         let bytes_max = u64::from(LogOptions::SEGMENT_BYTES_MAX);
         if total_bytes(header) > bytes_max {
             return Err(AppendError::TooLarge {
@@ -177,7 +179,8 @@ impl Log {
         Ok(())
     }
 
-    /// Writes at the end of the active segment. The bytes stay invisible until [`publish`](Self::publish).
+    /// Writes at the end of the active segment. The bytes stay invisible until
+    /// [`publish`](Self::publish).
     pub(super) fn write(&mut self, parts: &[&[u8]]) -> Result<(), AppendError> {
         let position = self.active.position;
         self.active.segment.write(position, parts).map_err(|error| self.write_failed(&error))?;
@@ -190,8 +193,8 @@ impl Log {
     /// Removes what a failed write may have left in the file, or takes the directory offline.
     fn write_failed(&mut self, error: &io::Error) -> AppendError {
         let (path, at) = (self.active.segment.log_path(), self.log_end());
-        // After a crash, half a batch at the end would look like a torn write. And a shorter batch written over it
-        // would leave the rest of it behind.
+        // After a crash, half a batch at the end would look like a torn write. And a shorter batch
+        // written over it would leave the rest of it behind.
         let cleaned = self.active.segment.truncate_file(self.active.position);
         let dir = &self.shared.dir;
         if dir.failed(&format!("cannot write {}", path.display()), error) && cleaned.is_ok() {
@@ -252,8 +255,8 @@ impl Log {
     }
 }
 
-/// The checksum that `batch` would have with the append time of `stored`. With `LogAppendTime` the leader's clock is
-/// part of the checksum.
+/// The checksum that `batch` would have with the append time of `stored`. With `LogAppendTime` the
+/// leader's clock is part of the checksum.
 fn checksum_as(batch: &CheckedBatch, stored: &BatchHeader) -> u32 {
     if stored.attributes.timestamp_type() == TimestampType::CreateTime {
         return batch.header().crc;

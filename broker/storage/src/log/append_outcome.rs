@@ -17,13 +17,14 @@ pub enum AppendOutcome {
     /// An unknown producer seems to continue an older sequence, so the batch has to be marked as
     /// [resuming](super::CheckedBatch::resuming).
     NeedsConfirmation(ProducerBatch),
-    /// A stored batch has the same sequences and another checksum, so the records have to be compared, without the lock
-    /// of the log.
+    /// A stored batch has the same sequences and another checksum, so the records have to be
+    /// compared, without the lock of the log.
     NeedsComparison(Box<Repetition>),
-    /// The batch would begin a transaction, so it has to be [permitted](super::CheckedBatch::permitted).
+    /// The batch would begin a transaction, so it has to be
+    /// [permitted](super::CheckedBatch::permitted).
     NeedsPermit,
-    /// An earlier epoch of the producer has left a transaction that no coordinator knows, which has to be
-    /// [aborted](super::Log::abort_orphan).
+    /// An earlier epoch of the producer has left a transaction that no coordinator knows, which has
+    /// to be [aborted](super::Log::abort_orphan).
     NeedsAbort(OpenTransaction),
 }
 
@@ -43,8 +44,8 @@ pub struct Appended {
     pub last_offset: Offset,
     /// The timestamp given to the records in a topic with `LogAppendTime`.
     pub log_append_time: Option<TimestampMs>,
-    /// The batch is a duplicate, and the offsets are those of the original. It must be acknowledged like the original:
-    /// once the high watermark has passed it.
+    /// The batch is a duplicate, and the offsets are those of the original. It must be acknowledged
+    /// like the original: once the high watermark has passed it.
     pub duplicate: bool,
 }
 

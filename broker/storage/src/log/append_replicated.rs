@@ -5,8 +5,9 @@
 //!     written:           |100 103 104| roll |110 112|
 //! ```
 //!
-//! Owns the checks of a follower: whole batches with valid checksums, each beginning where the one before ended. The
-//! bytes are not changed, so that the replicas' logs are identical until they are compacted.
+//! Owns the checks of a follower: whole batches with valid checksums, each beginning where the one
+//! before ended. The bytes are not changed, so that the replicas' logs are identical until they are
+//! compacted.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -26,11 +27,11 @@ use crate::segment::{LocatedBatch, Segments, continues, total_bytes};
 const INDEX_ENTRY_BYTES: u64 = 8;
 
 impl Log {
-    /// Appends batches as the leader stored them, and returns how many there were. Stops with an error at the first
-    /// batch that does not continue the log; the batches before it are appended.
+    /// Appends batches as the leader stored them, and returns how many there were. Stops with an
+    /// error at the first batch that does not continue the log; the batches before it are appended.
     ///
-    /// Only a log without records accepts a batch that begins below its end: it starts over at a leader's log start, and
-    /// that may lie inside a batch.
+    /// Only a log without records accepts a batch that begins below its end: it starts over at a
+    /// leader's log start, and that may lie inside a batch.
     pub fn append_replicated(
         &mut self,
         batches: &Bytes,
@@ -41,7 +42,8 @@ impl Log {
         let mut appended = 0;
         if let Some(first) = self.first_within(batches)? {
             if self.active.position > 0 || self.latest_epoch().is_some() {
-                // The records that were deleted here were others than the leader's: its batch does not end there.
+                // The records that were deleted here were others than the leader's: its batch does
+                // not end there.
                 let reset = self.reset(self.log_end(), now);
                 reset.map_err(|error| self.as_append_error(error))?;
             }
@@ -88,7 +90,8 @@ impl Log {
         (headers, None)
     }
 
-    /// How many of the batches fit into the active segment and can be written together; at least one.
+    /// How many of the batches fit into the active segment and can be written together; at least
+    /// one.
     pub(super) fn run_length(&self, batches: &[BatchHeader], now: TimestampMs) -> usize {
         let mut fill = self.fill();
         let fits = |(place, next): &(usize, &BatchHeader)| {
@@ -132,13 +135,14 @@ impl Log {
         Ok(Some(first))
     }
 
-    /// Begins the log with `first`, in a segment named by its base offset, and removes all other segments, which are
-    /// empty. The log start stays where it is, inside the batch.
+    /// Begins the log with `first`, in a segment named by its base offset, and removes all other
+    /// segments, which are empty. The log start stays where it is, inside the batch.
     fn begin_within(&mut self, first: &Batch, now: TimestampMs) -> Result<(), AppendError> {
         let shared = Arc::clone(&self.shared);
         let reader = self.reader();
         let _withdrawal = reader.leave_journal().map_err(|error| self.as_append_error(error))?;
-        // Store the log start, because the base offset in the name of the new first segment is lower.
+        // Store the log start, because the base offset in the name of the new first segment is
+        // lower.
         let noted = shared.dir.write_log_starts([(shared.partition, self.local_start())]);
         noted.map_err(|error| self.as_append_error(error.into()))?;
         let _exclusive = shared.exchange();

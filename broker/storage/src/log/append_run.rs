@@ -1,7 +1,8 @@
 //! Appending several batches of a producer with one write.
 //!
-//! A *run* consists of batches that need no decision of their own: each is new, outside any transaction, and continues the
-//! previous batch. Every other batch goes through [`Log::append`], so both ways store the same bytes.
+//! A *run* consists of batches that need no decision of their own: each is new, outside any
+//! transaction, and continues the previous batch. Every other batch goes through [`Log::append`],
+//! so both ways store the same bytes.
 
 use std::borrow::Cow;
 
@@ -16,8 +17,8 @@ use crate::producer::{Membership, ProducerBatch, SequenceCheck};
 use crate::segment::total_bytes;
 
 impl Log {
-    /// Appends the run at the start of `batches`, as far as it fits into one segment. The result may be empty. After an error
-    /// no batch is appended.
+    /// Appends the run at the start of `batches`, as far as it fits into one segment. The result
+    /// may be empty. After an error no batch is appended.
     pub fn append_run(
         &mut self,
         batches: &[&CheckedBatch],

@@ -6,7 +6,8 @@ use thalweg_protocol::batch::BatchHeader;
 
 use crate::producer::{Continuation, Membership, ProducerBatch, producer_batch};
 
-/// A batch that has passed [`check_produced`](thalweg_protocol::batch::check_produced), with its header.
+/// A batch that has passed [`check_produced`](thalweg_protocol::batch::check_produced), with its
+/// header.
 #[derive(Clone, Debug)]
 pub struct CheckedBatch {
     header: BatchHeader,
@@ -27,13 +28,15 @@ impl CheckedBatch {
         Self { header, bytes, continuation: Continuation::Never, permit: None, original: None }
     }
 
-    /// The batch of a producer that continues its sequence after a pause, however long, like those of Kafka.
+    /// The batch of a producer that continues its sequence after a pause, however long, like those
+    /// of Kafka.
     #[must_use]
     pub fn continuing(self) -> Self {
         Self { continuation: Continuation::AfterDiscard, ..self }
     }
 
-    /// The batch of a producer that may continue at any sequence, because no earlier batch is missing.
+    /// The batch of a producer that may continue at any sequence, because no earlier batch is
+    /// missing.
     #[must_use]
     pub fn resuming(self) -> Self {
         Self { continuation: Continuation::Always, ..self }

@@ -5,8 +5,9 @@
 //! compare:  other records -> an error; the same records -> the batch, which names the stored one
 //! append:   checks the sequence again; the batch is a duplicate if the stored one is still the same
 //! ```
-//! Acknowledging other records as a duplicate would silently lose them. The same records may have another checksum, because the
-//! broker may have compressed them differently since. Some of Kafka's clients also encode a batch anew when they repeat it.
+//! Acknowledging other records as a duplicate would silently lose them. The same records may have
+//! another checksum, because the broker may have compressed them differently since. Some of Kafka's
+//! clients also encode a batch anew when they repeat it.
 
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{Attributes, Batch, BatchError, BatchHeader, HeadersRef, RecordRef};
@@ -18,8 +19,8 @@ use crate::producer::{Continuation, SequenceError};
 use crate::read::LogReader;
 
 impl Repetition {
-    /// Compares the records, and returns the batch to append again. Decompresses both batches and may wait for the disk, so do
-    /// not hold the lock of the log.
+    /// Compares the records, and returns the batch to append again. Decompresses both batches and
+    /// may wait for the disk, so do not hold the lock of the log.
     pub fn compare(self) -> Result<CheckedBatch, AppendError> {
         let Self { sent, stored, log } = self;
         let original = read(&log, &stored);
@@ -44,8 +45,8 @@ fn read(log: &LogReader, stored: &BatchHeader) -> Option<Batch> {
 /// The time of a record is [`None`] if it does not matter.
 type Content<'a> = (Option<TimestampMs>, Option<&'a [u8]>, Option<&'a [u8]>, HeadersRef<'a>);
 
-/// Whether the batches have the same records. kafkajs gives a record another time when it repeats a batch. So the times of
-/// Kafka's producers may differ; those of others may not.
+/// Whether the batches have the same records. kafkajs gives a record another time when it repeats a
+/// batch. So the times of Kafka's producers may differ; those of others may not.
 fn has_same_records(sent: &CheckedBatch, stored: Batch) -> bool {
     let has_time = sent.continuation() == Continuation::Never;
     let records = |mut batch: Batch| {

@@ -1,10 +1,12 @@
 //! Producers whose batches were deleted.
 //!
-//! Most snapshots only shorten the next start, because the batches contain the same. That ends with the batches: from then
-//! on a snapshot is the only place where their producers are known. It is on stable storage before the first segment is
-//! removed, and stays until a later deletion replaces it. It is the oldest one in the folder.
+//! Most snapshots only shorten the next start, because the batches contain the same. That ends with
+//! the batches: from then on a snapshot is the only place where their producers are known. It is on
+//! stable storage before the first segment is removed, and stays until a later deletion replaces
+//! it. It is the oldest one in the folder.
 //!
-//! Deleted batches that stay in their segment get a snapshot, too, because no other replica can repair them.
+//! Deleted batches that stay in their segment get a snapshot, too, because no other replica can
+//! repair them.
 
 use std::io;
 
@@ -20,8 +22,9 @@ use crate::read::Shared;
 use crate::state::{FileKind, checkpoint};
 
 impl Log {
-    /// Writes a snapshot of `producers`, which have batches below `end`, the start of the first segment that stays. Older
-    /// snapshots are removed. Returns false on a full disk, which prevents neither a deletion nor a truncation.
+    /// Writes a snapshot of `producers`, which have batches below `end`, the start of the first
+    /// segment that stays. Older snapshots are removed. Returns false on a full disk, which
+    /// prevents neither a deletion nor a truncation.
     pub(super) fn keep_deleted_producers(
         &self,
         end: Offset,
@@ -38,7 +41,8 @@ impl Log {
         }
     }
 
-    /// Writes a snapshot at the local start if that lies inside a segment, so that a start need not replay deleted batches.
+    /// Writes a snapshot at the local start if that lies inside a segment, so that a start need not
+    /// replay deleted batches.
     pub(super) fn snapshot_local_start(&self) -> Result<(), LogError> {
         let (start, segments) = (self.local_start(), self.shared.segments.load());
         let is_inside = segments.get(0).is_some_and(|first| first.base_offset() < start);
@@ -47,7 +51,8 @@ impl Log {
         }
         let snapshots = self.shared.snapshot_offsets().unwrap_or_default();
         if snapshots.iter().filter(|at| **at >= start).count() >= SNAPSHOTS_KEPT {
-            // A start takes a later snapshot, and the replay up to the local start might read a whole segment.
+            // A start takes a later snapshot, and the replay up to the local start might read a
+            // whole segment.
             return Ok(());
         }
         // Records that cannot be read must not prevent their own deletion.
@@ -68,13 +73,15 @@ impl Log {
 
     /// The producers with batches below `end`, where the log begins or will begin.
     ///
-    /// The table in memory may have only later batches of them. If these are lost, those below `end` count. They are in the
-    /// snapshot that the roll at `end` has left, or in an older one and the batches after it.
+    /// The table in memory may have only later batches of them. If these are lost, those below
+    /// `end` count. They are in the snapshot that the roll at `end` has left, or in an older one
+    /// and the batches after it.
     pub(super) fn producers_below(&self, end: Offset) -> io::Result<ProducerTable> {
         let snapshots = self.shared.snapshot_offsets()?;
         let (older, later) = snapshots.split_at(snapshots.partition_point(|at| *at < end));
-        // Earlier releases kept only the last snapshots. While appends wait, do not read a whole segment for them.
-        // A later snapshot lacks the transactions that were open at `end`, and the markers that later ones displaced.
+        // Earlier releases kept only the last snapshots. While appends wait, do not read a whole
+        // segment for them. A later snapshot lacks the transactions that were open at `end`, and
+        // the markers that later ones displaced.
         let later_suffices = later.len() >= SNAPSHOTS_KEPT && !self.producers.has_transactions();
         let next = later.first().filter(|at| **at == end || later_suffices);
         let mut found = if let Some(producers) = next.and_then(|at| self.shared.read_snapshot(*at))
@@ -93,7 +100,8 @@ impl Log {
                 )?
                 .producers
         };
-        // The table in memory lacks all producers below a later seal, but that seal may still be truncated.
+        // The table in memory lacks all producers below a later seal, but that seal may still be
+        // truncated.
         if self.producers.last_seal() < Some(end) {
             found.retain_known(&self.producers);
         }
@@ -102,8 +110,9 @@ impl Log {
         Ok(producers)
     }
 
-    /// The end of the batches that lie wholly below `end`, if that matters. A replica that starts over inside a batch copies
-    /// that batch, and must not find its transaction open already, under the epoch of an earlier transaction.
+    /// The end of the batches that lie wholly below `end`, if that matters. A replica that starts
+    /// over inside a batch copies that batch, and must not find its transaction open already, under
+    /// the epoch of an earlier transaction.
     fn whole_batches_end(&self, end: Offset) -> Offset {
         if self.producers.oldest_open().is_none_or(|first| first >= end) {
             return end;

@@ -27,8 +27,9 @@ pub struct DeletedSegments {
 }
 
 impl Log {
-    /// Moves the log start up to `to` and deletes the segments below it. The caller has checked that `to` is not above
-    /// the high watermark, and must store the new log start durably before it responds.
+    /// Moves the log start up to `to` and deletes the segments below it. The caller has checked
+    /// that `to` is not above the high watermark, and must store the new log start durably before
+    /// it responds.
     pub fn delete_below(&mut self, to: Offset) -> Result<DeletedSegments, LogError> {
         let (log_start, log_end) = (self.local_start(), self.log_end());
         if to > log_end {
@@ -46,8 +47,8 @@ impl Log {
         Ok(removed)
     }
 
-    /// Deletes segments that the topic's retention no longer keeps, and that lie below the high watermark. Without
-    /// a time, only sizes count.
+    /// Deletes segments that the topic's retention no longer keeps, and that lie below the high
+    /// watermark. Without a time, only sizes count.
     pub fn apply_retention(
         &mut self,
         now: impl Into<Option<TimestampMs>>,
@@ -115,7 +116,8 @@ impl Log {
         }
         let folder = self.shared.partition_dir.path.clone();
         if self.reader().synced_end() < to && self.has_producers() {
-            // After a power loss the log would continue at its start without the producers of the lost batches.
+            // After a power loss the log would continue at its start without the producers of the
+            // lost batches.
             self.reader().sync().map_err(|error| self.failed("sync", &folder, error))?;
         }
         let saved = self.reader().save_epochs_below(to);
@@ -141,7 +143,8 @@ impl Log {
     fn remove_oldest(&mut self, count: usize) -> Result<DeletedSegments, LogError> {
         let shared = Arc::clone(&self.shared);
         let Ok(_exclusive) = shared.exchange.try_lock() else {
-            // Compaction is replacing files. The next call deletes the segments below the log start.
+            // Compaction is replacing files. The next call deletes the segments below the log
+            // start.
             return Ok(DeletedSegments::default());
         };
         let segments = self.shared.segments.load_full();
@@ -151,7 +154,8 @@ impl Log {
         }
         let (leave, stay) = segments.as_slice().split_at(count);
         if shared.dir.journal().write_back_of(shared.partition).is_some() {
-            // The write-back will not cover these files. If a crash brought a torn file back, the log would seem to end there.
+            // The write-back will not cover these files. If a crash brought a torn file back, the
+            // log would seem to end there.
             let synced = self.reader().sync_segments(leave);
             synced.map_err(|error| LogError::io("sync", &shared.partition_dir.path, error))?;
         }
@@ -173,8 +177,8 @@ impl Log {
         // The first sync stores the mark of the log start.
         self.shared.folder_names.changed();
         for segment in leave {
-            // A crash can bring back any deleted file whose removal was not synced. Delete one segment at a time, each
-            // after a sync, so that there is never a gap.
+            // A crash can bring back any deleted file whose removal was not synced. Delete one
+            // segment at a time, each after a sync, so that there is never a gap.
             self.sync_folder_if_dirty()?;
             let path = segment.log_path();
             segment.retire().map_err(|error| self.failed("retire", &path, error))?;
@@ -194,8 +198,8 @@ impl Log {
 }
 
 impl LogReader {
-    /// The inputs of retention for the records from `from` on. Leaves out empty segments, and the earlier batches of the first
-    /// segment, which are counted in the store. May block on the disk.
+    /// The inputs of retention for the records from `from` on. Leaves out empty segments, and the
+    /// earlier batches of the first segment, which are counted in the store. May block on the disk.
     pub fn ages_from(&self, from: Offset) -> Vec<SegmentAge> {
         let log_end = self.log_end();
         let segments = self.shared.segments.load_full();

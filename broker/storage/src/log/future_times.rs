@@ -1,5 +1,6 @@
-//! Lowers the times that a clock has stamped while it was ahead. They would hold up retention, compaction and the expiry of
-//! producers until the true time reaches them. Timestamps that producers have given stay as they are.
+//! Lowers the times that a clock has stamped while it was ahead. They would hold up retention,
+//! compaction and the expiry of producers until the true time reaches them. Timestamps that
+//! producers have given stay as they are.
 
 use std::sync::atomic::Ordering;
 
@@ -14,7 +15,8 @@ const PRODUCER_AHEAD_MS_MAX: i64 = 60 * 60 * 1000;
 const LEADER_AHEAD_MS_MAX: i64 = 5_000;
 
 impl Log {
-    /// Lowers the times of appends to `now`, which must come from a trusted clock and be read after the last append.
+    /// Lowers the times of appends to `now`, which must come from a trusted clock and be read after
+    /// the last append.
     pub fn lower_future_times(&mut self, now: TimestampMs) {
         for segment in self.shared.segments.load().as_slice() {
             segment.lower_last_append(now);
@@ -27,8 +29,8 @@ impl Log {
 }
 
 impl LogReader {
-    /// Finds the timestamps after `now` that no producer has given; they no longer count for the age of their segments.
-    /// May block on the disk.
+    /// Finds the timestamps after `now` that no producer has given; they no longer count for the
+    /// age of their segments. May block on the disk.
     pub fn examine_future_times(&self, now: TimestampMs, timestamp_type: TimestampType) {
         let limit = now.plus(match timestamp_type {
             TimestampType::CreateTime => PRODUCER_AHEAD_MS_MAX,

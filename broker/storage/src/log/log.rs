@@ -6,11 +6,12 @@
 //!           ^ log start                 ^ synced end  ^ log end
 //! ```
 //!
-//! Owns the folder, the active segment, the producers and the epochs. Never waits for a sync or reads a clock. Callers
-//! pass in topic names and high watermarks where they are needed.
+//! Owns the folder, the active segment, the producers and the epochs. Never waits for a sync or
+//! reads a clock. Callers pass in topic names and high watermarks where they are needed.
 //!
-//! Invariants: log start <= log end and synced end <= log end; records below the log end change only by truncation;
-//! each published value becomes visible to readers after the data that it describes.
+//! Invariants: log start <= log end and synced end <= log end; records below the log end change
+//! only by truncation; each published value becomes visible to readers after the data that it
+//! describes.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -34,8 +35,8 @@ use crate::read::{LogReader, Shared};
 use crate::segment::Segments;
 use crate::state::{EpochTable, FileKind, FileName, StartMark};
 
-/// Bytes appended between two producer snapshots. Also the limit for how much a restart after a crash has to walk,
-/// header by header, to restore the producers.
+/// Bytes appended between two producer snapshots. Also the limit for how much a restart after a
+/// crash has to walk, header by header, to restore the producers.
 const SNAPSHOT_BYTES: u64 = 64 * 1024 * 1024;
 
 /// The log of one partition. The holder is its only writer; all others use a [`LogReader`].
@@ -50,7 +51,8 @@ pub struct Log {
     pub(crate) since_snapshot: u64,
     /// False once the file system has refused to reserve blocks.
     pub(crate) can_preallocate: bool,
-    /// Appends that had to reserve blocks or create a file themselves, because preparation came too late.
+    /// Appends that had to reserve blocks or create a file themselves, because preparation came too
+    /// late.
     pub(crate) unprepared_appends: u64,
     /// The identity of the segment that was active at the last costly check of the invariants.
     pub(crate) checked_segment: Option<u64>,
@@ -135,8 +137,9 @@ impl Log {
         known.filter(|append| append.last_append != TimestampMs::NONE).collect()
     }
 
-    /// Checks the invariants; the holder calls it after each change. Takes constant time, except that a debug build checks
-    /// all epochs and producers once for each new active segment, which every roll and truncation creates.
+    /// Checks the invariants; the holder calls it after each change. Takes constant time, except
+    /// that a debug build checks all epochs and producers once for each new active segment, which
+    /// every roll and truncation creates.
     pub fn check_invariants(&mut self) -> Result<(), Violation> {
         if self.shared.dir.is_offline() {
             // A change may have failed half-way. Nothing more is written or acknowledged.
@@ -184,7 +187,8 @@ impl Log {
             invariant!(open == published, "open transactions are published", open, published);
             for producer in self.producers.ids() {
                 let last = self.producers.batches(producer).and_then(|(_, batches)| batches.last());
-                // Not the last offset: a start takes it from a header that the disk may have damaged.
+                // Not the last offset: a start takes it from a header that the disk may have
+                // damaged.
                 let is_below = last.is_none_or(|last| last.base_offset() < log_end);
                 invariant!(is_below, "batches of producers < log end", producer, last, log_end);
                 let marker = self.producers.last_marker(producer).map(|marker| marker.offset);
@@ -194,10 +198,12 @@ impl Log {
         Ok(())
     }
 
-    /// Closes the log for a clean stop: releases unused blocks, writes indexes and producers, and syncs everything.
-    /// Afterwards the caller has to write the recovery point and then the clean mark, in this order.
+    /// Closes the log for a clean stop: releases unused blocks, writes indexes and producers, and
+    /// syncs everything. Afterwards the caller has to write the recovery point and then the clean
+    /// mark, in this order.
     ///
-    /// Writes nothing to a directory that is offline: after a failure, the state in memory may not match the files.
+    /// Writes nothing to a directory that is offline: after a failure, the state in memory may not
+    /// match the files.
     pub fn close(mut self) -> Result<LogReader, LogError> {
         self.shared.dir.check_online()?;
         let path = self.active.segment.log_path();
@@ -225,8 +231,8 @@ impl Log {
         }
     }
 
-    /// Writes the state of the producers to a file named by the log end. If this fails, the next start only has to walk
-    /// more of the log.
+    /// Writes the state of the producers to a file named by the log end. If this fails, the next
+    /// start only has to walk more of the log.
     pub(crate) fn snapshot_producers(&mut self) {
         let end = self.log_end();
         self.since_snapshot = 0;
@@ -288,8 +294,8 @@ impl Log {
         self.shared.segments.store(Arc::new(segments));
     }
 
-    /// Reports a failed file operation to the directory: a full disk makes it read-only, any other error takes it
-    /// offline.
+    /// Reports a failed file operation to the directory: a full disk makes it read-only, any other
+    /// error takes it offline.
     pub(crate) fn failed(&self, action: &'static str, path: &Path, error: io::Error) -> LogError {
         self.shared.dir.failed(&format!("cannot {action} {}", path.display()), &error);
         LogError::io(action, path, error)

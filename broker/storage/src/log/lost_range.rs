@@ -1,14 +1,14 @@
-//! Continuing after records that every replica has lost: the range is damaged on the leader's disk and no other replica
-//! has it.
+//! Continuing after records that every replica has lost: the range is damaged on the leader's disk
+//! and no other replica has it.
 //!
 //! ```text
 //!     |100 .. 139|  |140 lost 162|163 .. 170|
 //!      segment 100   segment 140
 //! ```
 //!
-//! The range is replaced by batches without records that are marked as lost. Each begins a segment of its own. Reads
-//! end with their segment, so no read runs across a lost range, and a read that begins inside it fails as on the
-//! damaged disk.
+//! The range is replaced by batches without records that are marked as lost. Each begins a segment
+//! of its own. Reads end with their segment, so no read runs across a lost range, and a read that
+//! begins inside it fails as on the damaged disk.
 
 use std::borrow::Cow;
 

@@ -6,8 +6,8 @@
 //!                     empty              empty          empty
 //! ```
 //!
-//! The batches keep all bytes under their checksums, and get this log's leader epoch. The log then treats them as a
-//! follower treats its leader's batches.
+//! The batches keep all bytes under their checksums, and get this log's leader epoch. The log then
+//! treats them as a follower treats its leader's batches.
 
 use bytes::{Bytes, BytesMut};
 use thalweg_protocol::batch::{
@@ -100,8 +100,9 @@ impl Gapless {
 }
 
 impl Log {
-    /// Appends `batches` at their offsets, and fills the gaps with empty batches. With `seals_gap`, a gap at the log end
-    /// begins with a seal. Only a failure of the disk leaves a part of the batches in the log.
+    /// Appends `batches` at their offsets, and fills the gaps with empty batches. With `seals_gap`,
+    /// a gap at the log end begins with a seal. Only a failure of the disk leaves a part of the
+    /// batches in the log.
     pub fn append_mirrored(
         &mut self,
         batches: &MirroredBatches,
@@ -132,8 +133,8 @@ impl Log {
         self.append_replicated(&gapless.bytes.freeze(), now).map(drop)
     }
 
-    /// Appends a seal, at which the log forgets all producers. The records of open transactions would count as committed,
-    /// so abort them first.
+    /// Appends a seal, at which the log forgets all producers. The records of open transactions
+    /// would count as committed, so abort them first.
     pub fn append_seal(&mut self, epoch: LeaderEpoch, now: TimestampMs) -> Result<(), AppendError> {
         let mut gapless = Gapless { bytes: BytesMut::new(), end: self.log_end(), epoch };
         gapless.push(&control::seal(), 0);

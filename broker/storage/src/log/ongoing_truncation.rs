@@ -1,7 +1,8 @@
 //! The steps of truncating one log.
 //!
-//! Owns their content; `truncate.rs` owns their order. Never overwrites bytes that a reader may hold: a truncation inside a
-//! segment seals it there and continues in a new segment. The next start removes the rest of the sealed file.
+//! Owns their content; `truncate.rs` owns their order. Never overwrites bytes that a reader may
+//! hold: a truncation inside a segment seals it there and continues in a new segment. The next
+//! start removes the rest of the sealed file.
 
 use std::io;
 use std::path::Path;
@@ -20,7 +21,8 @@ use crate::producer::{AfterTruncation, ProducerTable};
 use crate::segment::{AbortedIndex, PartitionDir, Segment, Segments};
 use crate::state::{CompactionProgress, EpochTable, FileKind, ResetMark};
 
-/// An empty file: the names in the folder may not be on stable storage, because a truncation was interrupted.
+/// An empty file: the names in the folder may not be on stable storage, because a truncation was
+/// interrupted.
 pub(crate) const TRUNCATION_FILE: &str = "truncation.tmp";
 
 /// One log while it is truncated.
@@ -34,7 +36,8 @@ pub(super) struct OngoingTruncation<'a> {
     obsolete: Vec<Arc<Segment>>,
     /// The new active segment, once it exists. From then on there is no way back.
     active: Option<Arc<Segment>>,
-    /// Producers of batches below the new end, if no segment stays: only a snapshot will contain them.
+    /// Producers of batches below the new end, if no segment stays: only a snapshot will contain
+    /// them.
     producers: Option<ProducerTable>,
 }
 
@@ -48,9 +51,9 @@ impl<'a> OngoingTruncation<'a> {
         Self { log, plan, old_end, obsolete, active: None, producers: None }
     }
 
-    /// The checkpoints must not contain a recovery point above the new end. A log that starts over gets 0: after a
-    /// crash half-way some of the old segments remain, and the gap after them must not be taken for damage, or its
-    /// offsets for stored records.
+    /// The checkpoints must not contain a recovery point above the new end. A log that starts over
+    /// gets 0: after a crash half-way some of the old segments remain, and the gap after them must
+    /// not be taken for damage, or its offsets for stored records.
     pub(super) fn lowered(&self) -> LoweredPoints {
         let TruncationPlan { end, starts_over, .. } = self.plan;
         LoweredPoints {
@@ -66,7 +69,8 @@ impl<'a> OngoingTruncation<'a> {
         let start_state = self.plan.start_state.as_ref();
         let progress = log.shared.compaction_progress();
         let progress = match start_state {
-            // The offset of removed tombstones describes the old records for as long as they may survive.
+            // The offset of removed tombstones describes the old records for as long as they may
+            // survive.
             Some(_) => CompactionProgress { cleaned_end: Offset::ZERO, ..progress },
             None => progress.truncated(log.log_end(), end),
         };
@@ -92,7 +96,8 @@ impl<'a> OngoingTruncation<'a> {
         let path = log.path_of(end, FileKind::Snapshot);
         if let Some(state) = start_state {
             log.remove_wrong_snapshots(|offset| offset == end)?;
-            // Before the segment exists: if the disk is full, a restart would take the gap before that segment for damage.
+            // Before the segment exists: if the disk is full, a restart would take the gap before
+            // that segment for damage.
             let written = log.write_snapshot(end, &state.producers);
             written.map_err(|error| log.failed("write", &path, error))?;
         }
@@ -114,17 +119,18 @@ impl<'a> OngoingTruncation<'a> {
         Ok(())
     }
 
-    /// The retired segments hide what earlier truncations left at the end of the files before them. Sync the new end
-    /// before they are removed.
+    /// The retired segments hide what earlier truncations left at the end of the files before them.
+    /// Sync the new end before they are removed.
     pub(super) fn sync_new_end(&mut self) -> Result<(), LogError> {
         if !self.obsolete.is_empty() {
             self.log.sync_folder_now()?;
         }
         if self.plan.starts_over {
-            // A power loss may keep any of the old segments. Without the oldest ones, but with later ones, the log would seem
-            // to have deleted records that it only lacks.
+            // A power loss may keep any of the old segments. Without the oldest ones, but with
+            // later ones, the log would seem to have deleted records that it only lacks.
             let shared = &self.log.shared;
-            // At most the old end: only there the producers that are still known are the right ones.
+            // At most the old end: only there the producers that are still known are the right
+            // ones.
             let log_start = self.plan.end.min(self.old_end);
             let write = || shared.dir.write_log_starts([(shared.partition, log_start)]);
             shared.dir.waiting_for_inodes(write)?;
@@ -157,8 +163,8 @@ impl<'a> OngoingTruncation<'a> {
         };
         let left = || self.obsolete.iter().filter(|segment| !segment.is_retired()).rev();
         if self.plan.is_emptying() {
-            // The new end is too far up to hide what earlier truncations left in these files. The segments that hide it must
-            // not disappear first.
+            // The new end is too far up to hide what earlier truncations left in these files. The
+            // segments that hide it must not disappear first.
             let mut are_changed = false;
             for segment in left() {
                 let has_more = segment.has_truncated_bytes();
@@ -185,17 +191,19 @@ impl<'a> OngoingTruncation<'a> {
             let marked = log.mark_start(end);
             marked.map_err(|error| log.failed("record the log start in", &folder, error))?;
         }
-        // Not earlier: this syncs the folder, and the new segment must not become durable together with records that it
-        // replaces.
+        // Not earlier: this syncs the folder, and the new segment must not become durable together
+        // with records that it replaces.
         if let Some(producers) = &self.producers {
-            // On a full disk the log is truncated all the same, and the next snapshot contains the producers, too.
+            // On a full disk the log is truncated all the same, and the next snapshot contains the
+            // producers, too.
             log.keep_deleted_producers(end, producers)?;
         }
         Ok(())
     }
 
-    /// Handles a step that has failed. Once the new segment exists, files and memory no longer agree, and only the recovery
-    /// of the next start can repair that. So the directory goes offline, even if it is merely full.
+    /// Handles a step that has failed. Once the new segment exists, files and memory no longer
+    /// agree, and only the recovery of the next start can repair that. So the directory goes
+    /// offline, even if it is merely full.
     pub(super) fn abandon(&self, error: &LogError) {
         if self.active.is_some() {
             self.log.shared.dir.fail(&format!("a truncation was interrupted: {error}"));
@@ -204,8 +212,8 @@ impl<'a> OngoingTruncation<'a> {
         }
     }
 
-    /// The dropped batches stay in the sealed file until the next start, hidden by the next segment. If that segment is
-    /// lost, they must not take the place of its records.
+    /// The dropped batches stay in the sealed file until the next start, hidden by the next
+    /// segment. If that segment is lost, they must not take the place of its records.
     fn disown_sealed_tail(&self) -> Result<(), LogError> {
         let (log, segments) = (&*self.log, self.log.shared.segments.load());
         let sealed = self.plan.sealed.as_ref().and_then(|_| segments.get(self.plan.kept));
@@ -242,7 +250,8 @@ impl<'a> OngoingTruncation<'a> {
                 let folder = log.shared.partition_dir.path.clone();
                 let loaded = log.load_producers(now);
                 loaded.map_err(|error| log.failed("read the producers of", &folder, error))?;
-                // Producers whose batches were deleted are not in the log any more, but still valid.
+                // Producers whose batches were deleted are not in the log any more, but still
+                // valid.
                 log.producers.add_missing(known);
             }
         }
@@ -270,8 +279,8 @@ impl<'a> OngoingTruncation<'a> {
     }
 }
 
-/// Creates the segment that begins at `end`. If a retired segment has the same name, its file is replaced atomically:
-/// after a crash either the old or the new one is there.
+/// Creates the segment that begins at `end`. If a retired segment has the same name, its file is
+/// replaced atomically: after a crash either the old or the new one is there.
 fn create_at(
     log: &mut Log,
     obsolete: &[Arc<Segment>],
@@ -313,7 +322,8 @@ impl Log {
         Ok(())
     }
 
-    /// Removes snapshots that describe other batches than the log will have. If one stayed, a later start could load it.
+    /// Removes snapshots that describe other batches than the log will have. If one stayed, a later
+    /// start could load it.
     fn remove_wrong_snapshots(&self, is_wrong: impl Fn(Offset) -> bool) -> Result<(), LogError> {
         let folder = &self.shared.partition_dir.path;
         self.remove_snapshots(is_wrong)
@@ -331,7 +341,8 @@ impl Log {
         }
     }
 
-    /// Call this once the mark of the log start and the epochs on stable storage match the segments.
+    /// Call this once the mark of the log start and the epochs on stable storage match the
+    /// segments.
     pub(crate) fn unmark_reset(&self, reset: ResetMark) {
         let PartitionDir { fs, path, .. } = &*self.shared.partition_dir;
         // If this fails, the next start reads the epochs from the batches, and removes the mark.

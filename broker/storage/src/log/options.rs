@@ -1,4 +1,5 @@
-//! The settings of one log, as its topic defines them. They can be replaced while the log is in use.
+//! The settings of one log, as its topic defines them. They can be replaced while the log is in
+//! use.
 
 use thalweg_protocol::batch::TimestampType;
 
@@ -20,7 +21,8 @@ pub struct LogOptions {
     pub retention_ms: Option<i64>,
     /// The oldest segments are deleted while the log is larger; `None` sets no limit.
     pub retention_bytes: Option<u64>,
-    /// Whether a store keeps the records that retention deletes. A timestamp in the future then keeps no segment on the disk.
+    /// Whether a store keeps the records that retention deletes. A timestamp in the future then
+    /// keeps no segment on the disk.
     pub is_tiered: bool,
     /// `None` if the log is not compacted.
     pub compaction: Option<CompactionOptions>,
@@ -32,8 +34,8 @@ pub struct LogOptions {
     pub producers_max: usize,
     /// The state of a producer that was idle for longer is removed.
     pub producer_expiration_ms: i64,
-    /// Whether the producers have an [origin](crate::ProducerTable::origin). Only for topics that began as mirrors, because
-    /// releases without mirrors cannot read such snapshots.
+    /// Whether the producers have an [origin](crate::ProducerTable::origin). Only for topics that
+    /// began as mirrors, because releases without mirrors cannot read such snapshots.
     pub tracks_origin: bool,
 }
 

@@ -33,7 +33,8 @@ impl Log {
     }
 
     /// The first offset that retention keeps if it need not keep whole segments. It is at most the
-    /// high watermark, or else the log start. Without a time, only sizes count. May block on the disk.
+    /// high watermark, or else the log start. Without a time, only sizes count. May block on the
+    /// disk.
     pub fn retention_start(
         &self,
         now: impl Into<Option<TimestampMs>>,

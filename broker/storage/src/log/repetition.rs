@@ -1,4 +1,5 @@
-//! A batch that repeats the sequence numbers of a stored one, until `comparison.rs` has compared their records.
+//! A batch that repeats the sequence numbers of a stored one, until `comparison.rs` has compared
+//! their records.
 
 use thalweg_protocol::batch::BatchHeader;
 

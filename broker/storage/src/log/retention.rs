@@ -1,7 +1,8 @@
 //! Retention: which of the oldest segments can be deleted.
 //!
-//! A pure function of the segments, the limits and the time. Selects whole segments, oldest first, and none that
-//! reaches above the high watermark. The active segment is selected only if the caller allows it.
+//! A pure function of the segments, the limits and the time. Selects whole segments, oldest first,
+//! and none that reaches above the high watermark. The active segment is selected only if the
+//! caller allows it.
 
 use thalweg_protocol::{Offset, TimestampMs};
 
@@ -18,8 +19,8 @@ pub struct SegmentAge {
 }
 
 impl SegmentAge {
-    /// The time from which the age counts. Records from 2001 that are published today are kept for the whole retention
-    /// time.
+    /// The time from which the age counts. Records from 2001 that are published today are kept for
+    /// the whole retention time.
     fn newest(&self) -> TimestampMs {
         self.largest_timestamp.max(self.last_append)
     }
@@ -62,8 +63,8 @@ pub enum ExpiryReason {
     Size,
 }
 
-/// Returns a reason for each segment to delete, oldest first. `segments` are all segments of a log, oldest first, with
-/// the active one last.
+/// Returns a reason for each segment to delete, oldest first. `segments` are all segments of a log,
+/// oldest first, with the active one last.
 pub fn expired(
     segments: &[SegmentAge],
     limits: &RetentionLimits,
@@ -109,7 +110,8 @@ fn reason(
 mod tests {
     use super::*;
 
-    /// Segments of ten records and 100 bytes each. `times` are pairs of (largest timestamp, last append).
+    /// Segments of ten records and 100 bytes each. `times` are pairs of (largest timestamp, last
+    /// append).
     fn segments(times: &[(i64, i64)]) -> Vec<SegmentAge> {
         let segments = times.iter().zip(1..);
         segments

@@ -1,7 +1,8 @@
 //! Rolling: when the active segment is closed, and how the next one is opened.
 //!
-//! Owns the decision ([`roll_cause`], a pure function) and its steps. Never syncs. The flusher does that, and moves the
-//! synced end past the roll only after the old file, the new file and the folder are synced.
+//! Owns the decision ([`roll_cause`], a pure function) and its steps. Never syncs. The flusher does
+//! that, and moves the synced end past the roll only after the old file, the new file and the
+//! folder are synced.
 
 use std::io;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ use crate::state::FileKind;
 /// Space needed in the offset index: one entry for the batch and one at the segment's end.
 const INDEX_ROOM_BYTES: u64 = 16;
 
-/// The number of aborted transactions at which a segment is closed. A read may have to scan all of them.
+/// The number of aborted transactions at which a segment is closed. A read may have to scan all of
+/// them.
 const ABORTS_MAX: usize = 100_000;
 
 /// Why the active segment is closed before a batch.
@@ -45,8 +47,8 @@ pub(crate) struct SegmentFill {
     pub(crate) base_offset: Offset,
 }
 
-/// Whether the active segment must be closed before `next` is appended. An empty segment accepts any batch whose
-/// offsets fit.
+/// Whether the active segment must be closed before `next` is appended. An empty segment accepts
+/// any batch whose offsets fit.
 pub(crate) fn roll_cause(
     fill: &SegmentFill,
     next: &BatchHeader,
@@ -113,7 +115,8 @@ impl Log {
                 Ok(())
             }
             Err(error) if error.kind() == io::ErrorKind::Unsupported => {
-                // The file system cannot reserve blocks. Appends then rely on the directory's minimum of free space.
+                // The file system cannot reserve blocks. Appends then rely on the directory's
+                // minimum of free space.
                 self.can_preallocate = false;
                 Ok(())
             }
@@ -134,8 +137,8 @@ impl Log {
         }
     }
 
-    /// Closes the active segment and opens the next one at the log end. Does nothing if the active segment begins there
-    /// and is empty.
+    /// Closes the active segment and opens the next one at the log end. Does nothing if the active
+    /// segment begins there and is empty.
     pub fn roll(&mut self) -> Result<(), LogError> {
         if self.active.segment.base_offset() == self.log_end() {
             return Ok(());
@@ -162,7 +165,8 @@ impl Log {
         // The next file first: if the disk is full, nothing has changed yet.
         let next = self.create_segment(base_offset)?;
         if let Err(error) = self.active.finish() {
-            // Even on a full disk: the next file would hide any records that were still appended to this one.
+            // Even on a full disk: the next file would hide any records that were still appended to
+            // this one.
             self.shared.dir.fail(&format!("cannot close {}: {error}", path.display()));
         }
         self.shared.dir.check_online()?;
@@ -175,8 +179,8 @@ impl Log {
         Ok(())
     }
 
-    /// Closes the active segment of a compacted log when its first batch is old enough, even if nothing is appended.
-    /// Only closed segments are compacted.
+    /// Closes the active segment of a compacted log when its first batch is old enough, even if
+    /// nothing is appended. Only closed segments are compacted.
     pub fn roll_for_compaction(&mut self, now: TimestampMs) -> Result<bool, LogError> {
         let Some(rules) = self.options.compaction else { return Ok(false) };
         let Some(first) = self.active.first_append else { return Ok(false) };
@@ -186,8 +190,8 @@ impl Log {
         self.roll().map(|()| true)
     }
 
-    /// Creates a segment's file or takes the prepared one. Nothing in it counts as synced before the flusher has synced
-    /// the folder.
+    /// Creates a segment's file or takes the prepared one. Nothing in it counts as synced before
+    /// the flusher has synced the folder.
     pub(crate) fn create_segment(&mut self, base_offset: Offset) -> Result<Arc<Segment>, LogError> {
         let map_bytes = u64::from(self.options.segment_bytes);
         let partition_dir = &self.shared.partition_dir;
@@ -199,8 +203,9 @@ impl Log {
         let created = ready.map_or_else(|| self.create_file(base_offset, map_bytes), Ok);
         let segment = created
             .map_err(|error| self.failed("create a segment in", &partition_dir.path, error))?;
-        // After the file exists: a sync that ran while it was being created may have missed its name. The segment is
-        // not in the list yet, so no synced end inside it can have been published.
+        // After the file exists: a sync that ran while it was being created may have missed its
+        // name. The segment is not in the list yet, so no synced end inside it can have been
+        // published.
         self.shared.folder_names.changed();
         Ok(Arc::new(segment))
     }
@@ -217,8 +222,8 @@ impl Log {
         }
     }
 
-    /// Whether [`LogReader::prepare`](crate::LogReader::prepare) should run now, without the lock that guards this log.
-    /// Returns true once for each need; call it after each append.
+    /// Whether [`LogReader::prepare`](crate::LogReader::prepare) should run now, without the lock
+    /// that guards this log. Returns true once for each need; call it after each append.
     pub fn wants_preparation(&mut self) -> bool {
         let reserves = self.options.preallocate && self.can_preallocate;
         let wanted =
@@ -230,7 +235,8 @@ impl Log {
         wants
     }
 
-    /// Returns how many appends since the last call had to reserve blocks or create a file themselves.
+    /// Returns how many appends since the last call had to reserve blocks or create a file
+    /// themselves.
     pub fn take_unprepared_appends(&mut self) -> u64 {
         std::mem::take(&mut self.unprepared_appends)
     }

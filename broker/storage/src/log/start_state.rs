@@ -1,9 +1,10 @@
 //! Starting over at an offset, with the leader's state for the records below it.
 //!
-//! A follower that begins at its leader's log start has never seen the earlier batches. Without the sequence numbers of
-//! their producers it would, once it leads, reject valid batches or store duplicates. Without their open transactions and
-//! last markers it would accept late batches and markers. It also has to know up to where tombstones were removed,
-//! because another follower may have been away for longer.
+//! A follower that begins at its leader's log start has never seen the earlier batches. Without the
+//! sequence numbers of their producers it would, once it leads, reject valid batches or store
+//! duplicates. Without their open transactions and last markers it would accept late batches and
+//! markers. It also has to know up to where tombstones were removed, because another follower may
+//! have been away for longer.
 
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
@@ -53,8 +54,9 @@ impl Log {
         checkpoint::encode(&FORMAT, &content).into()
     }
 
-    /// Drops all records and begins again at `at`, with the state that the leader's log returned for that offset; an
-    /// empty `state` means no producers. On return the empty log is on stable storage.
+    /// Drops all records and begins again at `at`, with the state that the leader's log returned
+    /// for that offset; an empty `state` means no producers. On return the empty log is on stable
+    /// storage.
     pub fn start_over(
         &mut self,
         at: Offset,

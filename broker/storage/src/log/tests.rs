@@ -390,8 +390,8 @@ fn damage_found_by_read_is_recorded() {
     assert!(it.read(6).is_ok());
 }
 
-/// The damaged header claims offsets above the log end. The batch therefore never counted as committed, and the reader
-/// got an empty response again and again. Found by damaged golden files.
+/// The damaged header claims offsets above the log end. The batch therefore never counted as
+/// committed, and the reader got an empty response again and again. Found by damaged golden files.
 #[test]
 fn damaged_last_offset_is_reported() {
     const LAST_OFFSET_DELTA: usize = 23;
@@ -545,7 +545,8 @@ fn restart_restores_idempotent_producers() {
     assert!(matches!(error, AppendError::Sequence(SequenceError::OutOfOrder { .. })), "{error}");
 }
 
-/// Deletes the first of a producer's `batches`, truncates the others, and appends the second one again.
+/// Deletes the first of a producer's `batches`, truncates the others, and appends the second one
+/// again.
 fn truncate_to_deleted_records(batches: usize) {
     let mut it = Fixture::new();
     let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
@@ -564,8 +565,8 @@ fn producer_survives_truncation_to_deleted_records() {
     truncate_to_deleted_records(2);
 }
 
-/// More batches are truncated than are kept for a producer. The first one is restored from the file, although its
-/// records were deleted.
+/// More batches are truncated than are kept for a producer. The first one is restored from the
+/// file, although its records were deleted.
 #[test]
 fn producer_is_restored_from_deleted_records() {
     truncate_to_deleted_records(10);
@@ -623,7 +624,8 @@ fn wrong_leader_epoch_is_damage() {
     }
     it.reader().sync().unwrap();
     let batch_bytes = usize::try_from(it.reader().bytes_on_disk() / 4).unwrap();
-    // No checksum covers the epoch. Damage it once where a restart checks it, and once where only a read does.
+    // No checksum covers the epoch. Damage it once where a restart checks it, and once where only a
+    // read does.
     it.disk.flip_bit(&it.path(0, FileKind::Log), 12, 2).unwrap();
     let range = BadRange { from: offset(0), next_good: offset(3) };
     assert!(matches!(it.read(0), Err(ReadError::Corrupt { .. })));

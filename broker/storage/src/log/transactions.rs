@@ -17,10 +17,12 @@ use crate::producer::{
 use crate::segment::Segment;
 
 impl Log {
-    /// Ends the transaction `number` of a producer, and raises the producer's epoch to that of `pair`. Appends nothing if
-    /// the producer has a marker with that number or a higher one: a late copy would end the next transaction.
+    /// Ends the transaction `number` of a producer, and raises the producer's epoch to that of
+    /// `pair`. Appends nothing if the producer has a marker with that number or a higher one: a
+    /// late copy would end the next transaction.
     ///
-    /// Appends the marker even if no transaction is open, because the first batch may still be on its way.
+    /// Appends the marker even if no transaction is open, because the first batch may still be on
+    /// its way.
     pub fn append_marker(
         &mut self,
         pair: ProducerPair,
@@ -49,8 +51,8 @@ impl Log {
         }
     }
 
-    /// Aborts a transaction that no coordinator knows, unless it has ended meanwhile. The marker repeats the number of the
-    /// last one, so that it refuses no later permit or marker.
+    /// Aborts a transaction that no coordinator knows, unless it has ended meanwhile. The marker
+    /// repeats the number of the last one, so that it refuses no later permit or marker.
     pub fn abort_orphan(
         &mut self,
         orphan: OpenTransaction,
@@ -66,8 +68,9 @@ impl Log {
         self.store_marker(pair, number, Marker::Abort, epoch, now).map(Some)
     }
 
-    /// Appends those markers of the store's last transactions that the log lacks, because it has started over at
-    /// `remote_end` or has lost its end. Returns their number. Call it before any other append of a new leader.
+    /// Appends those markers of the store's last transactions that the log lacks, because it has
+    /// started over at `remote_end` or has lost its end. Returns their number. Call it before any
+    /// other append of a new leader.
     pub fn append_pending_markers(
         &mut self,
         pending: &[PendingMarker],
@@ -129,7 +132,8 @@ impl Log {
         AppendedMarker { offset, number, epoch, duplicate }
     }
 
-    /// Publishes the effect of a batch in the active segment. Call this before the log end is published.
+    /// Publishes the effect of a batch in the active segment. Call this before the log end is
+    /// published.
     pub(super) fn publish_transaction(&mut self, header: &BatchHeader, change: TransactionChange) {
         if let Some(abort) = change.abort(header.producer, header.base_offset) {
             self.active.segment.aborted().extend(Some(abort), Vec::new());
@@ -144,7 +148,8 @@ impl Log {
         }
     }
 
-    /// Forgets all producers. Their open transactions hold readers back until the seal is committed.
+    /// Forgets all producers. Their open transactions hold readers back until the seal is
+    /// committed.
     pub(super) fn publish_seal(&mut self, offset: Offset) {
         for open in self.producers.open_transactions() {
             self.shared.unstable.end(open.first_offset, offset);
@@ -154,7 +159,8 @@ impl Log {
         self.publish_discarded_producers();
     }
 
-    /// Publishes that the markers of the open transactions may lie in lost records that end at `end`.
+    /// Publishes that the markers of the open transactions may lie in lost records that end at
+    /// `end`.
     pub(super) fn publish_doubts(&mut self, end: Offset) {
         let doubts = self.producers.doubt_open_transactions(end);
         self.active.segment.aborted().extend(None, doubts);
@@ -174,7 +180,8 @@ impl Log {
         self.shared.unstable.reset(self.producers.open_transactions(), self.log_end());
     }
 
-    /// Completes and writes the aborted index of a segment that ends at the log end and gets no more batches.
+    /// Completes and writes the aborted index of a segment that ends at the log end and gets no
+    /// more batches.
     pub(super) fn close_aborts(&self, segment: &Segment) {
         let (end, oldest_open) = (self.log_end(), self.producers.oldest_open());
         segment.aborted().close(oldest_open.unwrap_or(end));

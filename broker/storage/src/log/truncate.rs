@@ -7,12 +7,14 @@
 //!
 //! Owns the order of the steps, which are in `ongoing_truncation.rs`.
 //!
-//! The recovery point is lowered first, so the new end lies at it, and a start would have no reason to sync the names there.
-//! While they are not on stable storage, the folder has a [`TRUNCATION_FILE`](super::TRUNCATION_FILE), which survives a kill:
-//! the start that finds it syncs them. Otherwise a later power loss could restore truncated records.
+//! The recovery point is lowered first, so the new end lies at it, and a start would have no reason
+//! to sync the names there. While they are not on stable storage, the folder has a
+//! [`TRUNCATION_FILE`](super::TRUNCATION_FILE), which survives a kill: the start that finds it
+//! syncs them. Otherwise a later power loss could restore truncated records.
 //!
-//! After a change of leader a broker truncates hundreds of logs. They take each step together: one write of the
-//! directory's checkpoints covers all of them, and the steps that sync run concurrently.
+//! After a change of leader a broker truncates hundreds of logs. They take each step together: one
+//! write of the directory's checkpoints covers all of them, and the steps that sync run
+//! concurrently.
 
 use std::sync::{Arc, Mutex};
 
@@ -36,9 +38,9 @@ pub struct Truncation<'a> {
     pub to: Offset,
 }
 
-/// Truncates several logs like [`Log::truncate`], with one write of the checkpoints for each directory. The results
-/// have the order of the logs. If one log fails, the others continue. A step that syncs has a job
-/// for each log, and passes the jobs to `run_jobs`.
+/// Truncates several logs like [`Log::truncate`], with one write of the checkpoints for each
+/// directory. The results have the order of the logs. If one log fails, the others continue. A step
+/// that syncs has a job for each log, and passes the jobs to `run_jobs`.
 pub fn truncate_logs(
     truncations: Vec<Truncation<'_>>,
     now: TimestampMs,
@@ -64,8 +66,9 @@ pub fn truncate_logs(
 }
 
 impl Log {
-    /// Truncates the log to `to`, or to the base offset of the batch that contains `to`, and returns the new log end.
-    /// If the log ends there already, only a last epoch without records is removed.
+    /// Truncates the log to `to`, or to the base offset of the batch that contains `to`, and
+    /// returns the new log end. If the log ends there already, only a last epoch without records is
+    /// removed.
     pub fn truncate(&mut self, to: Offset, now: TimestampMs) -> Result<Offset, LogError> {
         match self.plan_truncation(to)? {
             Some(plan) => self.carry_out(plan, now),
@@ -73,8 +76,9 @@ impl Log {
         }
     }
 
-    /// Drops all records and begins again at `to`, for a replica whose log the leader no longer continues. Producers
-    /// and epochs below `to` are kept, unless `to` is above the log end: then the log has no history that leads there.
+    /// Drops all records and begins again at `to`, for a replica whose log the leader no longer
+    /// continues. Producers and epochs below `to` are kept, unless `to` is above the log end: then
+    /// the log has no history that leads there.
     pub fn reset(&mut self, to: Offset, now: TimestampMs) -> Result<(), LogError> {
         self.shared.dir.before_delete()?;
         let start_state = (to > self.log_end()).then(StartState::default);
@@ -102,7 +106,8 @@ impl Log {
         self.carry_out(plan, now)?;
         // The mark of the log start has moved.
         self.shared.folder_names.changed();
-        // Only now that the old records are gone: with this offset they would pass for a copy that lacks no tombstone.
+        // Only now that the old records are gone: with this offset they would pass for a copy that
+        // lacks no tombstone.
         if let Some(progress) = progress {
             self.change_compaction_progress(progress)?;
         }
@@ -184,7 +189,8 @@ fn run_each<T: Send>(
     assert!(ran.is_ok(), "no job fails");
 }
 
-/// Lowers the recovery points and log starts in the directories' checkpoints, with one write for each directory.
+/// Lowers the recovery points and log starts in the directories' checkpoints, with one write for
+/// each directory.
 fn lower_points(ongoing: &mut OngoingTruncations<'_>) {
     let mut dirs: Vec<Arc<LogDir>> = Vec::new();
     for (truncation, _) in ongoing.iter() {
@@ -199,7 +205,8 @@ fn lower_points(ongoing: &mut OngoingTruncations<'_>) {
         if dir.lower_points(&all).is_ok() {
             continue;
         }
-        // Try each log on its own, so that each gets its own error. Some may succeed, if space was freed meanwhile.
+        // Try each log on its own, so that each gets its own error. Some may succeed, if space was
+        // freed meanwhile.
         for_each_ok(ongoing, &one_by_one, |truncation| {
             let is_of_dir = Arc::ptr_eq(&truncation.log.shared.dir, &dir);
             if is_of_dir { Ok(dir.lower_points(&[truncation.lowered()])?) } else { Ok(()) }

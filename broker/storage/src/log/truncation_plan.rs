@@ -1,6 +1,8 @@
-//! Where a truncation ends: at the start of a segment, or at a batch inside one, which is then sealed.
+//! Where a truncation ends: at the start of a segment, or at a batch inside one, which is then
+//! sealed.
 //!
-//! Owns the new log end and the segment with a new size. Changes no file, except for the indexes of a sealed segment.
+//! Owns the new log end and the segment with a new size. Changes no file, except for the indexes of
+//! a sealed segment.
 
 use std::sync::Arc;
 
@@ -14,14 +16,16 @@ use crate::segment::{Lookup, Segment};
 /// Where and how a log is truncated.
 #[derive(Debug)]
 pub(super) struct TruncationPlan {
-    /// The segment to seal; those after it are retired. `None` if the new end is the base offset of a segment.
+    /// The segment to seal; those after it are retired. `None` if the new end is the base offset of
+    /// a segment.
     pub(super) sealed: Option<SealedAt>,
     /// Number of segments that stay as they are.
     pub(super) kept: usize,
     pub(super) end: Offset,
     /// Whether the records below the new end go, too.
     pub(super) starts_over: bool,
-    /// Set if the new end is above the old one. The log continues with this state and without epochs.
+    /// Set if the new end is above the old one. The log continues with this state and without
+    /// epochs.
     pub(super) start_state: Option<StartState>,
 }
 
@@ -50,7 +54,8 @@ impl SealedAt {
         self.with_indexes(self.segment.sealed(self.bytes))
     }
 
-    /// Gives `segment`, which has the new size, the index entries and the checksum list of its batches.
+    /// Gives `segment`, which has the new size, the index entries and the checksum list of its
+    /// batches.
     pub(super) fn with_indexes(&self, segment: Segment) -> Segment {
         let visible = self.bytes;
         segment.checksums().take_over(self.segment.checksums());
@@ -74,8 +79,8 @@ impl Log {
     ) -> Result<Option<TruncationPlan>, LogError> {
         let (log_start, log_end) = (self.local_start(), self.log_end());
         if to >= log_end {
-            // The log may have a last epoch without records, because they were deleted. Without this, comparisons with
-            // other replicas would name that epoch forever.
+            // The log may have a last epoch without records, because they were deleted. Without
+            // this, comparisons with other replicas would name that epoch forever.
             self.change_epochs(|epochs| epochs.truncate_to(log_end));
             return Ok(None);
         }

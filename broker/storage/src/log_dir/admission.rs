@@ -1,4 +1,5 @@
-//! Admission of writes to a log directory, depending on its state, its free space and its clean mark.
+//! Admission of writes to a log directory, depending on its state, its free space and its clean
+//! mark.
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -34,8 +35,8 @@ impl LogDir {
         self.gate.subscribe(subscriber);
     }
 
-    /// Call this before every write to a log. Normally a single atomic load. The first call after a clean stop durably
-    /// removes the clean mark.
+    /// Call this before every write to a log. Normally a single atomic load. The first call after a
+    /// clean stop durably removes the clean mark.
     #[inline]
     pub fn before_write(&self) -> Result<(), DirRefusal> {
         match self.gate.closed() {
@@ -44,8 +45,9 @@ impl LogDir {
         }
     }
 
-    /// Call this before a log allocates `bytes`. A fast writer could fill the disk between two regular checks of the free
-    /// space, so this repeats the check when the space that it found is used up.
+    /// Call this before a log allocates `bytes`. A fast writer could fill the disk between two
+    /// regular checks of the free space, so this repeats the check when the space that it found is
+    /// used up.
     pub(crate) fn before_growth(&self, bytes: u64) -> Result<(), DirRefusal> {
         if !self.take_free_bytes(bytes) {
             let free = self.check_space();
@@ -59,20 +61,21 @@ impl LogDir {
         self.before_write()
     }
 
-    /// Takes `bytes` of the space that the last check found above the minimum. If that is not enough, takes nothing and
-    /// returns false.
+    /// Takes `bytes` of the space that the last check found above the minimum. If that is not
+    /// enough, takes nothing and returns false.
     pub(crate) fn take_free_bytes(&self, bytes: u64) -> bool {
         let take = |left: u64| left.checked_sub(bytes);
         self.free_bytes_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 
-    /// Call this before records are deleted or truncated. Like [`before_write`](Self::before_write), but also succeeds
-    /// on a full disk.
+    /// Call this before records are deleted or truncated. Like
+    /// [`before_write`](Self::before_write), but also succeeds on a full disk.
     pub fn before_delete(&self) -> Result<(), DirRefusal> {
         self.pass(self.gate.closed(), OFFLINE)
     }
 
-    /// Refuses if the directory is offline. Unlike the other checks, this leaves the mark of a clean stop.
+    /// Refuses if the directory is offline. Unlike the other checks, this leaves the mark of a
+    /// clean stop.
     pub(crate) fn check_online(&self) -> Result<(), DirRefusal> {
         self.refusal_of(OFFLINE).map_or(Ok(()), Err)
     }
@@ -116,8 +119,8 @@ impl LogDir {
         }
     }
 
-    /// Takes the directory offline until the process ends, because a sync, write or read failed. Anything written since
-    /// the last sync may be lost, even if a later sync succeeds.
+    /// Takes the directory offline until the process ends, because a sync, write or read failed.
+    /// Anything written since the last sync may be lost, even if a later sync succeeds.
     pub fn fail(&self, reason: &str) {
         if self.gate.change(&DirState::Offline { reason: reason.into() }) {
             self.distrust_page_cache();
@@ -129,8 +132,8 @@ impl LogDir {
         distrust_page_cache(&*self.fs, &self.path);
     }
 
-    /// Reports a failed file operation. A full disk makes the directory read-only (returns true), any other error takes
-    /// it offline (returns false).
+    /// Reports a failed file operation. A full disk makes the directory read-only (returns true),
+    /// any other error takes it offline (returns false).
     pub fn failed(&self, what: &str, error: &io::Error) -> bool {
         if is_full(error) {
             self.set_full(self.free_bytes());
@@ -196,14 +199,14 @@ impl LogDir {
         self.gate.change(&DirState::ReadOnly(shortage));
     }
 
-    /// The size and free space of the disk at the last [check](Self::check_space); `None` if that failed. Never waits for the
-    /// disk.
+    /// The size and free space of the disk at the last [check](Self::check_space); `None` if that
+    /// failed. Never waits for the disk.
     pub fn last_space(&self) -> Option<Space> {
         *self.last_space.locked()
     }
 
-    /// Checks the free space and updates the state. Call this every few seconds. Returns the free bytes, or `None` if
-    /// the check failed, which takes the directory offline.
+    /// Checks the free space and updates the state. Call this every few seconds. Returns the free
+    /// bytes, or `None` if the check failed, which takes the directory offline.
     pub fn check_space(&self) -> Option<u64> {
         let space = self.fs.space(&self.path);
         *self.last_space.locked() = space.as_ref().ok().copied();
@@ -240,8 +243,8 @@ impl LogDir {
         Some(free)
     }
 
-    /// Writes resume above this number of free bytes. It is 10 % above the minimum, and leaves space for the refused write, so
-    /// that the state does not flap.
+    /// Writes resume above this number of free bytes. It is 10 % above the minimum, and leaves
+    /// space for the refused write, so that the state does not flap.
     fn resume_bytes(&self) -> u64 {
         let floor = self.options.free_bytes_min;
         floor.saturating_add(self.refused_bytes.load(Ordering::Relaxed).max(floor / 10))

@@ -1,4 +1,5 @@
-//! The checkpoints that a log directory has of its partitions and of the metadata, and the mark of a clean stop.
+//! The checkpoints that a log directory has of its partitions and of the metadata, and the mark of
+//! a clean stop.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -30,21 +31,25 @@ impl LogDir {
         std::mem::take(&mut *self.changed_logs.locked())
     }
 
-    /// Everything below this offset was synced when the checkpoint was written; `None` for an unknown partition.
+    /// Everything below this offset was synced when the checkpoint was written; `None` for an
+    /// unknown partition.
     pub fn recovery_point(&self, partition: TopicPartition) -> Option<Offset> {
         self.recovery_points.get(partition).map(Offset::new)
     }
 
-    /// Everything below this offset was synced, in the log's own files or in the journal. At least the recovery point.
+    /// Everything below this offset was synced, in the log's own files or in the journal. At least
+    /// the recovery point.
     pub fn synced_end(&self, partition: TopicPartition) -> Offset {
         let recovery_point = self.recovery_point(partition).unwrap_or(Offset::ZERO);
-        // Releases that ignore this file move the recovery point when they use the log, which outdates the row.
+        // Releases that ignore this file move the recovery point when they use the log, which
+        // outdates the row.
         let row = self.synced_ends.of(partition).into_iter().find(|row| row.0 == recovery_point);
         row.map_or(recovery_point, |(_, end)| recovery_point.max(Offset::new(end)))
     }
 
-    /// Writes the synced ends that lie above the stored recovery points, durably if they changed. So a start notices records
-    /// that the journal has lost. As for the recovery points, `ends` must read the current values while it is iterated.
+    /// Writes the synced ends that lie above the stored recovery points, durably if they changed.
+    /// So a start notices records that the journal has lost. As for the recovery points, `ends`
+    /// must read the current values while it is iterated.
     pub fn write_synced_ends(
         &self,
         ends: impl Iterator<Item = (TopicPartition, Offset)>,
@@ -76,9 +81,9 @@ impl LogDir {
         .collect()
     }
 
-    /// Writes the recovery points durably if they changed. `collect` runs under the checkpoint's lock and must read the
-    /// current synced ends. A truncation first lowers the synced end and then calls
-    /// [`lower_points`](Self::lower_points), so it is never reverted.
+    /// Writes the recovery points durably if they changed. `collect` runs under the checkpoint's
+    /// lock and must read the current synced ends. A truncation first lowers the synced end and
+    /// then calls [`lower_points`](Self::lower_points), so it is never reverted.
     pub fn write_recovery_points<I>(
         &self,
         collect: impl FnOnce() -> I,
@@ -91,8 +96,8 @@ impl LogDir {
         })
     }
 
-    /// Lowers the checkpoints of logs that are about to be truncated, durably, with one write of each file. Voids their
-    /// entries in the journal, from which they must be withdrawn.
+    /// Lowers the checkpoints of logs that are about to be truncated, durably, with one write of
+    /// each file. Voids their entries in the journal, from which they must be withdrawn.
     pub fn lower_points(&self, lowered: &[LoweredPoints]) -> Result<(), CheckpointError> {
         let partitions: Vec<_> = lowered.iter().map(|it| it.partition).collect();
         self.void_journal_entries(&partitions)?;
@@ -129,7 +134,8 @@ impl LogDir {
         self.high_watermarks.lower(self, marks)
     }
 
-    /// Writes the times of last appends if they changed. The given values replace all values of a partition.
+    /// Writes the times of last appends if they changed. The given values replace all values of a
+    /// partition.
     pub fn write_last_appends(
         &self,
         appends: impl IntoIterator<Item = (TopicPartition, Vec<SegmentAppend>)>,
@@ -161,7 +167,8 @@ impl LogDir {
         self.metadata.is_lost.load(Ordering::Acquire)
     }
 
-    /// Stores durably that the metadata has lost changes. Call this before the metadata gets new entries.
+    /// Stores durably that the metadata has lost changes. Call this before the metadata gets new
+    /// entries.
     pub fn mark_lost_metadata(&self) -> Result<(), OpenDirError> {
         let created = self.with_reserve(is_full, || create_lost_file(&*self.fs, &self.path));
         created.map_err(|source| OpenDirError::Unusable {
@@ -173,8 +180,8 @@ impl LogDir {
         Ok(())
     }
 
-    /// Removes partitions from all checkpoints, with one write of each file. Values that a new partition of the same name must
-    /// not inherit are removed durably.
+    /// Removes partitions from all checkpoints, with one write of each file. Values that a new
+    /// partition of the same name must not inherit are removed durably.
     pub fn forget_points(&self, partitions: &[TopicPartition]) -> Result<(), CheckpointError> {
         self.void_journal_entries(partitions)?;
         self.synced_ends.forget(Some(self), partitions)?;
@@ -234,8 +241,9 @@ impl LogDir {
         self.refusal_of(OFFLINE).map_or(Ok(()), Err)
     }
 
-    /// Removes the journal, and writes the mark of a clean stop durably. Before this, every log must be closed and synced and
-    /// every checkpoint written; afterwards nothing may be written. A directory that is offline gets no mark.
+    /// Removes the journal, and writes the mark of a clean stop durably. Before this, every log
+    /// must be closed and synced and every checkpoint written; afterwards nothing may be written. A
+    /// directory that is offline gets no mark.
     pub fn close_clean(&self) -> Result<(), CheckpointError> {
         if self.gate.closed() & OFFLINE != 0 {
             return Ok(());

@@ -101,7 +101,8 @@ impl OpenDirError {
 /// Why a log directory accepts no changes at the moment.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DirRefusal {
-    /// There is too little free space. Reads and deletions still work, and writes resume automatically.
+    /// There is too little free space. Reads and deletions still work, and writes resume
+    /// automatically.
     #[error("log directory {}: storage full: {shortage}", dir.display())]
     StorageFull { dir: PathBuf, shortage: SpaceShortage },
     #[error("log directory {}: offline: {reason}", dir.display())]

@@ -51,8 +51,8 @@ impl LogDir {
         Ok(found)
     }
 
-    /// The folder of a partition that is in this directory according to the metadata. If a crash interrupted its
-    /// creation, it counts as missing, because it is empty.
+    /// The folder of a partition that is in this directory according to the metadata. If a crash
+    /// interrupted its creation, it counts as missing, because it is empty.
     pub fn existing_folder(&self, partition: TopicPartition) -> Result<PathBuf, FolderError> {
         let folder = self.folder(partition);
         if self.fs().exists(&folder) && !self.is_unfinished(&folder) {
@@ -67,8 +67,8 @@ impl LogDir {
 
     /// Creates the folder of a new partition durably, with its `partition.metadata`.
     ///
-    /// A crash can leave the folder without the file. The partition was not committed then, and the next call completes
-    /// the folder.
+    /// A crash can leave the folder without the file. The partition was not committed then, and the
+    /// next call completes the folder.
     pub fn create_folder(
         &self,
         partition: TopicPartition,
@@ -80,7 +80,8 @@ impl LogDir {
         Ok(self.folder(partition))
     }
 
-    /// The first half of [`create_folder`](Self::create_folder). The folder still counts as missing.
+    /// The first half of [`create_folder`](Self::create_folder). The folder still counts as
+    /// missing.
     pub(crate) fn begin_folder(
         &self,
         partition: TopicPartition,
@@ -126,9 +127,9 @@ impl LogDir {
         self.shared_syncs.load(Ordering::Relaxed)
     }
 
-    /// Writes a missing `partition.metadata` again. The folder's name says to which partition it belongs, too. Returns
-    /// whether the file was missing. A folder without any data is left alone: see
-    /// [`existing_folder`](Self::existing_folder).
+    /// Writes a missing `partition.metadata` again. The folder's name says to which partition it
+    /// belongs, too. Returns whether the file was missing. A folder without any data is left alone:
+    /// see [`existing_folder`](Self::existing_folder).
     pub fn restore_metadata(
         &self,
         partition: TopicPartition,
@@ -146,8 +147,8 @@ impl LogDir {
         Ok(true)
     }
 
-    /// Syncs the names of the folders after one was created or renamed. One of several concurrent callers syncs for
-    /// all.
+    /// Syncs the names of the folders after one was created or renamed. One of several concurrent
+    /// callers syncs for all.
     fn sync_names(&self) -> io::Result<()> {
         self.folder_names.changed();
         let _one_at_a_time = self.syncing_folder_names.locked();
@@ -160,8 +161,8 @@ impl LogDir {
         })
     }
 
-    /// Whether a crash interrupted the creation of the folder: it contains at most the temporary file that is written
-    /// last.
+    /// Whether a crash interrupted the creation of the folder: it contains at most the temporary
+    /// file that is written last.
     fn is_unfinished(&self, folder: &Path) -> bool {
         let file = folder.join(METADATA_FILE);
         if self.fs().exists(&file) {
@@ -181,8 +182,8 @@ impl LogDir {
         Ok(deleted)
     }
 
-    /// Like [`delete_folder`](Self::delete_folder), for a caller that deletes many folders and then calls
-    /// [`forget_points`](Self::forget_points) once for all of them.
+    /// Like [`delete_folder`](Self::delete_folder), for a caller that deletes many folders and then
+    /// calls [`forget_points`](Self::forget_points) once for all of them.
     pub fn mark_deleted(&self, partition: TopicPartition) -> Result<Option<PathBuf>, FolderError> {
         self.before_delete()?;
         let folder = self.folder(partition);
@@ -191,7 +192,8 @@ impl LogDir {
         }
         let target = self.path().join(FolderName::deleted(partition).to_string());
         if self.fs().exists(&target) {
-            // The partition was moved away, came back, and is deleted again before the first folder was removed.
+            // The partition was moved away, came back, and is deleted again before the first folder
+            // was removed.
             self.remove_folder(&target)?;
         }
         self.rename_folder(&folder, &target, "delete it")?;
@@ -210,8 +212,8 @@ impl LogDir {
         renamed.map_err(|source| self.folder_failed(folder, action, source))
     }
 
-    /// Removes a folder that [`delete_folder`](Self::delete_folder) or [`folders`](Self::folders) returned as deleted.
-    /// This may take long. Readers keep the slices that they hold.
+    /// Removes a folder that [`delete_folder`](Self::delete_folder) or [`folders`](Self::folders)
+    /// returned as deleted. This may take long. Readers keep the slices that they hold.
     ///
     /// # Panics
     /// If the folder is not that of a deleted partition in this directory.
@@ -227,7 +229,8 @@ impl LogDir {
         })
     }
 
-    /// Reports a failed operation: a full disk makes the directory read-only, any other error takes it offline.
+    /// Reports a failed operation: a full disk makes the directory read-only, any other error takes
+    /// it offline.
     fn folder_failed(&self, folder: &Path, action: &'static str, source: io::Error) -> FolderError {
         let folder = folder.to_owned();
         if self.failed(&format!("{}: cannot {action}", folder.display()), &source) {

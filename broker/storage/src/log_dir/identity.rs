@@ -31,7 +31,8 @@ const COMMENT: &str = "# A log directory of Thalweg. Do not edit or copy.";
 /// The expected owner of a directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owner {
-    /// [`BrokerId::NONE`] accepts any directory: the broker takes its id from there, or has none yet.
+    /// [`BrokerId::NONE`] accepts any directory: the broker takes its id from there, or has none
+    /// yet.
     pub node: BrokerId,
     /// `None` if the cluster is not known yet.
     pub cluster: Option<ClusterId>,

@@ -1,4 +1,5 @@
-//! The life of a directory's journal: its creation, its growth, its replay at a start, and its removal.
+//! The life of a directory's journal: its creation, its growth, its replay at a start, and its
+//! removal.
 //!
 //! ```text
 //!     creation:  first file .... journal.checkpoint .... meta.properties version 2 .... first frame
@@ -33,7 +34,8 @@ use crate::state::{EPOCH_FILE, FileKind, FileName};
 const FREE_SPACE_FACTOR: u64 = 8;
 
 impl LogDir {
-    /// Whether the directory at `path` has a journal according to `meta.properties`, but no checkpoint of it. Changes no file.
+    /// Whether the directory at `path` has a journal according to `meta.properties`, but no
+    /// checkpoint of it. Changes no file.
     pub fn lacks_journal_checkpoint(fs: &dyn FileSystem, path: &Path) -> bool {
         let has_journal = || matches!(Properties::load(fs, path), Ok(Some(it)) if it.has_journal);
         let is_missing = has_journal() && !fs.exists(&path.join(JOURNAL_CHECKPOINT_FILE));
@@ -45,8 +47,8 @@ impl LogDir {
         &self.journal
     }
 
-    /// Lets [`maintain_journal`](Self::maintain_journal) create a journal. From then until a clean stop, earlier releases
-    /// refuse the directory.
+    /// Lets [`maintain_journal`](Self::maintain_journal) create a journal. From then until a clean
+    /// stop, earlier releases refuse the directory.
     pub fn allow_journal(&self, limits: JournalLimits) {
         self.journal.set_limits(limits);
     }
@@ -60,8 +62,8 @@ impl LogDir {
         self.journal_report.as_ref()
     }
 
-    /// Whether any log may lack its last synced records, because both a frame and the page cache were lost. Stays true across
-    /// restarts, until [`forget_lost_frame`](Self::forget_lost_frame).
+    /// Whether any log may lack its last synced records, because both a frame and the page cache
+    /// were lost. Stays true across restarts, until [`forget_lost_frame`](Self::forget_lost_frame).
     pub fn has_lost_frame(&self) -> bool {
         self.properties.locked().has_lost_frame
     }
@@ -93,8 +95,9 @@ impl LogDir {
         self.journal.write_backs(count_max)
     }
 
-    /// Frees files of the journal, or creates a file. Returns false if neither was needed or possible; a failure changes the
-    /// directory's state. Blocks on the disk. Call this from one thread.
+    /// Frees files of the journal, or creates a file. Returns false if neither was needed or
+    /// possible; a failure changes the directory's state. Blocks on the disk. Call this from one
+    /// thread.
     pub fn maintain_journal(&self) -> bool {
         let affordable = self.free_bytes_left.load(Ordering::Relaxed) / FREE_SPACE_FACTOR;
         self.journal.set_affordable(affordable);
@@ -144,7 +147,8 @@ impl LogDir {
         self.journal.checkpoint(|content| self.write_checkpoint(&file, &JOURNAL_FORMAT, content))
     }
 
-    /// Durably excludes the partitions' entries from a replay. Their logs must be withdrawn, or deleted.
+    /// Durably excludes the partitions' entries from a replay. Their logs must be withdrawn, or
+    /// deleted.
     pub(crate) fn void_journal_entries(
         &self,
         partitions: &[TopicPartition],
@@ -198,7 +202,8 @@ impl LogDir {
         if is_damaged {
             has_lost_frame |= self.last_stop() == LastStop::Unclean;
             if self.last_stop() == LastStop::Killed {
-                // After a failure here, the next start counts as unclean and reports the frame as lost.
+                // After a failure here, the next start counts as unclean and reports the frame as
+                // lost.
                 has_lost_frame |= !self.sync_all_tails(run_jobs).map_err(failed)?;
             }
             self.keep_records_after_gaps(ends).map_err(failed)?;
@@ -209,7 +214,8 @@ impl LogDir {
             if !error.is_full() {
                 return Err(error);
             }
-            // The segments have all records, so a crash here costs no more than a false report of damage.
+            // The segments have all records, so a crash here costs no more than a false report of
+            // damage.
             files.remove();
             self.change_properties(replayed)
         })?;
@@ -221,10 +227,12 @@ impl LogDir {
         Ok(Some(report))
     }
 
-    /// After a kill, only the page cache has the records of a damaged frame, and their logs are unknown. Recovery syncs the
-    /// records too late: once the journal is removed, a power failure would lose them without a trace.
+    /// After a kill, only the page cache has the records of a damaged frame, and their logs are
+    /// unknown. Recovery syncs the records too late: once the journal is removed, a power failure
+    /// would lose them without a trace.
     ///
-    /// Returns whether all logs could be opened. An unreadable log must not take its directory offline.
+    /// Returns whether all logs could be opened. An unreadable log must not take its directory
+    /// offline.
     fn sync_all_tails(&self, run_jobs: RunJobs<'_>) -> io::Result<bool> {
         let folders: Vec<_> = self.folders()?.partitions.into_iter().collect();
         let all_are_synced = AtomicBool::new(true);
@@ -239,7 +247,8 @@ impl LogDir {
         Ok(all_are_synced.into_inner())
     }
 
-    /// Syncs the segments that may have records at or above the recovery point. Returns whether they could be opened.
+    /// Syncs the segments that may have records at or above the recovery point. Returns whether
+    /// they could be opened.
     fn sync_tail(&self, partition: TopicPartition, folder: &Path) -> io::Result<bool> {
         let Ok(paths) = self.fs.list(folder) else { return Ok(false) };
         let names = paths.iter().filter_map(|path| FileName::parse(path.file_name()?.to_str()?));
@@ -256,8 +265,9 @@ impl LogDir {
         Ok(true)
     }
 
-    /// A lost frame may leave a gap in a segment. Above the recovery point, recovery would take the gap for a torn tail and
-    /// truncate acknowledged records. Below it, the gap is quarantined, and repaired from other replicas.
+    /// A lost frame may leave a gap in a segment. Above the recovery point, recovery would take the
+    /// gap for a torn tail and truncate acknowledged records. Below it, the gap is quarantined, and
+    /// repaired from other replicas.
     fn keep_records_after_gaps(
         &self,
         mut ends: BTreeMap<TopicPartition, Offset>,
@@ -268,7 +278,8 @@ impl LogDir {
         }
         ends.retain(|partition, end| self.recovery_point(*partition) < Some(*end));
         for partition in ends.keys() {
-            // Recovery trusts this file below the recovery point. Without the file it reads the epochs from the batches.
+            // Recovery trusts this file below the recovery point. Without the file it reads the
+            // epochs from the batches.
             let folder = self.folder(*partition);
             if self.fs.exists(&folder.join(EPOCH_FILE)) {
                 self.fs.remove(&folder.join(EPOCH_FILE))?;

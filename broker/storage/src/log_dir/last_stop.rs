@@ -6,11 +6,11 @@
 //!     Unclean   anything else: any log may have lost its end, without a trace in the log itself
 //! ```
 //!
-//! Owns `boot.checkpoint`, which identifies the boot and the mount through which this directory was written: a volume that
-//! was attached again, or a restored copy, has lost its page cache although the machine kept running. The file exists
-//! only while the page cache can be relied on. It is removed after a failure, and after an unclean stop it is written
-//! only once the controller knows of that stop. It needs no sync: after a power failure it is missing or contains
-//! another id.
+//! Owns `boot.checkpoint`, which identifies the boot and the mount through which this directory was
+//! written: a volume that was attached again, or a restored copy, has lost its page cache although
+//! the machine kept running. The file exists only while the page cache can be relied on. It is
+//! removed after a failure, and after an unclean stop it is written only once the controller knows
+//! of that stop. It needs no sync: after a power failure it is missing or contains another id.
 
 use std::path::Path;
 
@@ -30,14 +30,15 @@ const FORMAT: CheckpointFormat = CheckpointFormat { tag: *b"BOOT", version: 1, b
 pub enum LastStop {
     /// Everything was synced, or there was no previous process.
     Clean,
-    /// The process was killed, but the machine kept running: nothing that was written is lost, even if it was not
-    /// synced.
+    /// The process was killed, but the machine kept running: nothing that was written is lost, even
+    /// if it was not synced.
     Killed,
     /// The machine stopped, or there was a failure: unsynced records may be lost.
     Unclean,
 }
 
-/// Determines how the previous process ended. Removes the file, because nothing is certain until the directory is open.
+/// Determines how the previous process ended. Removes the file, because nothing is certain until
+/// the directory is open.
 pub(super) fn find_last_stop(
     fs: &dyn FileSystem,
     dir: &Path,

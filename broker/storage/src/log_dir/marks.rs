@@ -4,8 +4,8 @@
 //!     marks 5    add_mark(7): marks 5 7    the broker registers with 7    keep_mark(7): marks 7
 //! ```
 //!
-//! Invariant: even if a start is interrupted, the directory has the mark that is in the metadata. A restored snapshot
-//! or a cloned machine does not have it, once another start has registered.
+//! Invariant: even if a start is interrupted, the directory has the mark that is in the metadata. A
+//! restored snapshot or a cloned machine does not have it, once another start has registered.
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::ClusterId;
@@ -24,8 +24,9 @@ impl LogDir {
         self.properties.locked().marks.clone()
     }
 
-    /// Stores the random number `mark` durably, before each registration. Returns the mark to register with. If there
-    /// are too many marks, this is an older one: none can be removed before the metadata has a later one.
+    /// Stores the random number `mark` durably, before each registration. Returns the mark to
+    /// register with. If there are too many marks, this is an older one: none can be removed before
+    /// the metadata has a later one.
     pub fn add_mark(&self, mark: u64) -> Result<u64, OpenDirError> {
         let mut marks = self.marks();
         if marks.len() >= MARKS_MAX
@@ -38,8 +39,8 @@ impl LogDir {
         Ok(mark)
     }
 
-    /// Removes all other marks after the registration with `mark` has succeeded. The controller then knows what the
-    /// last stop may have lost.
+    /// Removes all other marks after the registration with `mark` has succeeded. The controller
+    /// then knows what the last stop may have lost.
     pub fn keep_mark(&self, mark: u64) -> Result<(), OpenDirError> {
         if self.marks() != [mark] {
             self.change_properties(|properties| Properties { marks: vec![mark], ..properties })?;
@@ -50,7 +51,8 @@ impl LogDir {
         Ok(())
     }
 
-    /// How often the cluster was recovered from a copy of its metadata, as far as this directory knows.
+    /// How often the cluster was recovered from a copy of its metadata, as far as this directory
+    /// knows.
     pub fn recovery(&self) -> u32 {
         self.properties.locked().recovery
     }
@@ -73,7 +75,8 @@ impl LogDir {
         self.change_properties(|it| Properties { claimed_by: Some(cluster), ..it })
     }
 
-    /// Gives the directory to a new cluster, which knows nothing of the former cluster's recoveries and addresses.
+    /// Gives the directory to a new cluster, which knows nothing of the former cluster's recoveries
+    /// and addresses.
     pub fn move_to_cluster(&self, cluster: ClusterId) -> Result<(), OpenDirError> {
         self.change_properties(|mut properties| {
             properties.identity.cluster = Some(cluster);
@@ -81,8 +84,8 @@ impl LogDir {
         })
     }
 
-    /// Replaces `meta.properties` durably. As with every checkpoint, the reserve provides space on a full disk, and a
-    /// failure changes the directory's state.
+    /// Replaces `meta.properties` durably. As with every checkpoint, the reserve provides space on
+    /// a full disk, and a failure changes the directory's state.
     pub(super) fn change_properties(
         &self,
         change: impl FnOnce(Properties) -> Properties,

@@ -1,4 +1,5 @@
-//! A record of how far the broker's metadata was synced, which lies outside of the metadata's folder.
+//! A record of how far the broker's metadata was synced, which lies outside of the metadata's
+//! folder.
 //!
 //! ```text
 //!     metadata.checkpoint:  index of the last entry 8, number of brokers 4
@@ -17,7 +18,8 @@ use crate::state::checkpoint::{self, CheckpointError, CheckpointFormat, Damage};
 
 pub(super) const SYNCED_METADATA_FILE: &str = "metadata.checkpoint";
 
-/// While this file is in a log directory, the broker deletes no records by settings that may be outdated.
+/// While this file is in a log directory, the broker deletes no records by settings that may be
+/// outdated.
 pub const LOST_METADATA_FILE: &str = "metadata.lost";
 
 const CONTENT_BYTES: usize = 12;

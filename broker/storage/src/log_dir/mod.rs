@@ -1,7 +1,9 @@
-//! A log directory: a folder on one disk with partitions, and with its lock, identity, state and checkpoints.
+//! A log directory: a folder on one disk with partitions, and with its lock, identity, state and
+//! checkpoints.
 //!
-//! Owns everything in the folder except the content of partitions: `.lock`, `meta.properties`, the checkpoints, the
-//! mark of a clean stop, the reserve, and the names of the partitions' folders. Never opens a log or reads a clock.
+//! Owns everything in the folder except the content of partitions: `.lock`, `meta.properties`, the
+//! checkpoints, the mark of a clean stop, the reserve, and the names of the partitions' folders.
+//! Never opens a log or reads a clock.
 //!
 //! ```text
 //!     <log directory>/.lock  .reserve  meta.properties  clean-stop
@@ -15,8 +17,8 @@
 //!                     <topic id>-<partition>.deleted/...    a partition that waits for its deletion
 //! ```
 //!
-//! Invariants: a partition's folder is created only once; the clean mark is durably removed before the first change to
-//! any log; a directory that failed accepts no writes until the process ends.
+//! Invariants: a partition's folder is created only once; the clean mark is durably removed before
+//! the first change to any log; a directory that failed accepts no writes until the process ends.
 
 mod admission;
 mod checkpoints;

@@ -99,7 +99,8 @@ pub struct LogDir {
 }
 
 impl LogDir {
-    /// Opens the folder at `path` for `owner`. Initializes it if it is missing or empty. Replays its journal.
+    /// Opens the folder at `path` for `owner`. Initializes it if it is missing or empty. Replays
+    /// its journal.
     pub fn open(
         fs: Arc<dyn FileSystem>,
         path: &Path,
@@ -109,7 +110,8 @@ impl LogDir {
         Self::open_with(fs, path, owner, options, &one_by_one)
     }
 
-    /// Like [`open`](Self::open). The replay has a job for each segment, and passes the jobs to `run_jobs`.
+    /// Like [`open`](Self::open). The replay has a job for each segment, and passes the jobs to
+    /// `run_jobs`.
     pub fn open_with(
         fs: Arc<dyn FileSystem>,
         path: &Path,
@@ -119,13 +121,14 @@ impl LogDir {
     ) -> Result<Arc<Self>, OpenDirError> {
         make_folder(&*fs, path).map_err(|source| unusable(path, "create it", source))?;
         if Properties::load(&*fs, path)?.is_none() {
-            // Check this before the lock file is created in a folder that may belong to something else.
+            // Check this before the lock file is created in a folder that may belong to something
+            // else.
             refuse_strangers(&*fs, path)?;
         }
         let guard = lock(&*fs, path)?;
         probe(&*fs, path)?;
-        // After a kill the page cache can contain names that a power failure would revert. Sync them, so that the files
-        // found below cannot disappear any more.
+        // After a kill the page cache can contain names that a power failure would revert. Sync
+        // them, so that the files found below cannot disappear any more.
         fs.sync_folder(path).map_err(|source| unsupported(path, "sync a folder", source))?;
         let (mut properties, is_new) = identify(&*fs, path, owner)?;
         let directory = properties.identity.directory;
@@ -221,7 +224,8 @@ impl LogDir {
         self.options.free_bytes_min
     }
 
-    /// Bytes of deleted segments that readers still hold. Their space is released with the last slice.
+    /// Bytes of deleted segments that readers still hold. Their space is released with the last
+    /// slice.
     pub fn pinned_bytes(&self) -> u64 {
         self.deleted.pinned_bytes()
     }
@@ -245,20 +249,21 @@ impl LogDir {
         self.was_clean
     }
 
-    /// How the previous process ended. After a kill that left the page cache intact, replicas have lost nothing. Still,
-    /// only what this process has synced itself counts as synced.
+    /// How the previous process ended. After a kill that left the page cache intact, replicas have
+    /// lost nothing. Still, only what this process has synced itself counts as synced.
     pub fn last_stop(&self) -> LastStop {
         self.last_stop
     }
 
-    /// Damaged checkpoints that were ignored at the start, because their content can be restored. The caller should log
-    /// them.
+    /// Damaged checkpoints that were ignored at the start, because their content can be restored.
+    /// The caller should log them.
     pub fn ignored(&self) -> &[CheckpointError] {
         &self.ignored
     }
 
-    /// The first producer id that the cluster had not assigned when logs were opened last. A log that has lost the largest id of
-    /// which it has discarded state assumes that all producers below this one may continue.
+    /// The first producer id that the cluster had not assigned when logs were opened last. A log
+    /// that has lost the largest id of which it has discarded state assumes that all producers
+    /// below this one may continue.
     pub fn producer_next(&self) -> ProducerId {
         ProducerId::new(self.producer_next.load(Ordering::Acquire))
     }
@@ -268,7 +273,8 @@ impl LogDir {
         self.producer_next.store(to.get(), Ordering::Release);
     }
 
-    /// Stores broker and cluster durably if they were not known. Fails if the directory belongs to others.
+    /// Stores broker and cluster durably if they were not known. Fails if the directory belongs to
+    /// others.
     pub fn claim(&self, owner: &Owner) -> Result<(), OpenDirError> {
         let identity = self.identity();
         identity.check(owner, &self.path)?;
@@ -291,7 +297,8 @@ impl fmt::Debug for LogDir {
     }
 }
 
-/// Whether the broker creates files of this name in a log directory. Excludes the folders of partitions.
+/// Whether the broker creates files of this name in a log directory. Excludes the folders of
+/// partitions.
 pub(super) fn is_known(name: &str) -> bool {
     let name = name.strip_suffix(".tmp").unwrap_or(name);
     let name = name.strip_suffix(DAMAGED_SUFFIX).unwrap_or(name);
@@ -353,7 +360,8 @@ fn identify(
     Ok((properties, true))
 }
 
-/// A folder without `meta.properties` must be empty, except for what a crash can leave before that file is written.
+/// A folder without `meta.properties` must be empty, except for what a crash can leave before that
+/// file is written.
 fn refuse_strangers(fs: &dyn FileSystem, dir: &Path) -> Result<(), OpenDirError> {
     let listed = fs.list(dir).map_err(|source| unusable(dir, "list it", source))?;
     for path in listed {
@@ -367,8 +375,9 @@ fn refuse_strangers(fs: &dyn FileSystem, dir: &Path) -> Result<(), OpenDirError>
     Ok(())
 }
 
-/// Writes a file, reads it through a map as fetches do, and removes it, so that a read-only disk or an unsuitable file
-/// system is detected at the start. A full disk is accepted, because existing records can be read.
+/// Writes a file, reads it through a map as fetches do, and removes it, so that a read-only disk or
+/// an unsuitable file system is detected at the start. A full disk is accepted, because existing
+/// records can be read.
 fn probe(fs: &dyn FileSystem, dir: &Path) -> Result<(), OpenDirError> {
     let path = dir.join(PROBE_FILE);
     let failed = |source| unusable(dir, "write a file to it", source);

@@ -118,8 +118,8 @@ impl Points {
         Ok(Self { kind, file, rows: Mutex::new(rows.unwrap_or_default()) })
     }
 
-    /// Like [`load`](Self::load), but ignores a damaged file and reports it. For values that can be restored or only
-    /// affect when something happens.
+    /// Like [`load`](Self::load), but ignores a damaged file and reports it. For values that can be
+    /// restored or only affect when something happens.
     pub(super) fn load_or_none(
         fs: &dyn FileSystem,
         dir: &Path,
@@ -150,8 +150,8 @@ impl Points {
 
     /// Stores the values that `collect` returns, and writes the file if that changed anything.
     ///
-    /// `collect` runs under the lock. If a value is lowered after `collect` has read it, [`lower`](Self::lower) waits
-    /// for the lock and then lowers the value in the file, too.
+    /// `collect` runs under the lock. If a value is lowered after `collect` has read it,
+    /// [`lower`](Self::lower) waits for the lock and then lowers the value in the file, too.
     pub(super) fn update<I>(
         &self,
         writer: &dyn Writer,
@@ -168,7 +168,8 @@ impl Points {
         self.write(&mut rows, writer)
     }
 
-    /// Replaces the rows of each given partition, and writes the file if that changed anything. Iterates under the lock.
+    /// Replaces the rows of each given partition, and writes the file if that changed anything.
+    /// Iterates under the lock.
     pub(super) fn replace_partitions<R: IntoIterator<Item = (Offset, i64)>>(
         &self,
         writer: &dyn Writer,

@@ -1,5 +1,5 @@
-//! Strays: folders of partitions that the metadata does not know. They are renamed and kept, because the metadata may
-//! be wrong, and deleted only on request of an administrator.
+//! Strays: folders of partitions that the metadata does not know. They are renamed and kept,
+//! because the metadata may be wrong, and deleted only on request of an administrator.
 //!
 //! The checkpoints keep their values, so that a restored folder opens as it was left.
 
@@ -13,7 +13,8 @@ use super::open::LogDir;
 use crate::state::FolderName;
 
 impl LogDir {
-    /// Sets a partition's folder aside durably. Its log must be closed. Returns `None` if there is no folder.
+    /// Sets a partition's folder aside durably. Its log must be closed. Returns `None` if there is
+    /// no folder.
     pub fn set_aside_stray(
         &self,
         partition: TopicPartition,

@@ -55,8 +55,8 @@ impl Block {
         !self.bytes.is_unique()
     }
 
-    /// Selects whole batches from the batch that contains `from`. A read ends with its block, and before records whose
-    /// outcome is unknown.
+    /// Selects whole batches from the batch that contains `from`. A read ends with its block, and
+    /// before records whose outcome is unknown.
     pub fn read(&self, read: &BlockRead) -> Result<Read<LogSlice>, ReadError> {
         let is_committed = read.isolation == Isolation::ReadCommitted;
         let mut selected: Option<(BatchHeader, Range<usize>, Offset)> = None;
@@ -90,8 +90,9 @@ impl Block {
         Ok(Read::of_object(self.bytes.slice(range), &first, next, aborted.collect()))
     }
 
-    /// The first record from the offset `from` on whose timestamp is `time` or later. With the isolation of a consumer, only
-    /// the records that this consumer gets count; otherwise markers count, too.
+    /// The first record from the offset `from` on whose timestamp is `time` or later. With the
+    /// isolation of a consumer, only the records that this consumer gets count; otherwise markers
+    /// count, too.
     pub fn first_at_time(
         &self,
         from: Offset,

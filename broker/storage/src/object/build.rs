@@ -1,6 +1,7 @@
 //! Builds an object from a range of a log.
 //!
-//! The object will be the only copy of its records. So every batch is verified, even if a read would trust it as fresh.
+//! The object will be the only copy of its records. So every batch is verified, even if a read
+//! would trust it as fresh.
 
 use std::io;
 use std::ops::Range;
@@ -27,7 +28,8 @@ const PIECE_BYTES: usize = 1 << 20;
 /// The room for a trailer with a long list.
 const TRAILER_BYTES_USUAL: usize = 64 << 10;
 
-/// An object of highly compressed batches ends with the batch that reaches this number of keys: 8 MiB of index.
+/// An object of highly compressed batches ends with the batch that reaches this number of keys: 8
+/// MiB of index.
 const KEYS_MAX: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,13 +72,14 @@ pub struct BuiltObject {
     /// The list that the next object gets.
     pub list: ObjectList,
     pub pending_markers: Vec<PendingMarker>,
-    /// Whether damage hides the outcome of a transaction. The object keeps the doubt even if the log is repaired later.
+    /// Whether damage hides the outcome of a transaction. The object keeps the doubt even if the
+    /// log is repaired later.
     pub has_doubts: bool,
 }
 
 impl LogReader {
-    /// Builds the next object, which ends at its limit or before damage. Returns `None` if the range has no whole batch, and
-    /// fails if its first offset cannot be read. Blocks on the disk.
+    /// Builds the next object, which ends at its limit or before damage. Returns `None` if the
+    /// range has no whole batch, and fails if its first offset cannot be read. Blocks on the disk.
     pub fn build_object(
         &self,
         request: &ObjectRequest<'_>,
@@ -84,8 +87,8 @@ impl LogReader {
         self.build_from(request.offsets.start, request)
     }
 
-    /// Like [`build_object`](Self::build_object), for an object that the store has lost. The offsets below the local start
-    /// become a block without records.
+    /// Like [`build_object`](Self::build_object), for an object that the store has lost. The
+    /// offsets below the local start become a block without records.
     pub fn rebuild_object(
         &self,
         request: &ObjectRequest<'_>,
@@ -98,7 +101,8 @@ impl LogReader {
         start: Offset,
         request: &ObjectRequest<'_>,
     ) -> Result<Option<BuiltObject>, ReadError> {
-        // Load the list before the reads: retention may remove the aborts of batches that were read.
+        // Load the list before the reads: retention may remove the aborts of batches that were
+        // read.
         let segments = self.shared.segments.load_full();
         let end = request.offsets.end;
         let range_bytes = self.bytes_from(start).saturating_sub(self.bytes_from(end));

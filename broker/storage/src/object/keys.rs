@@ -1,4 +1,5 @@
-//! The key index of an object: one run, as in the `.keys` file of a segment. A lookup reads one slot and one bucket.
+//! The key index of an object: one run, as in the `.keys` file of a segment. A lookup reads one
+//! slot and one bucket.
 
 use std::ops::Range;
 

@@ -5,8 +5,9 @@
 //!       level 2          level 1       level 1       level 0
 //! ```
 //!
-//! 256 entries of one level collapse into an entry of the next level, which points to the last of their objects. The list
-//! of that object still has the other 255 entries. So three trailers reach 16 million objects.
+//! 256 entries of one level collapse into an entry of the next level, which points to the last of
+//! their objects. The list of that object still has the other 255 entries. So three trailers reach
+//! 16 million objects.
 
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{Offset, TimestampMs};

@@ -5,10 +5,12 @@
 //!     |------- batches -------|             |---------------- trailer -----------------|
 //! ```
 //!
-//! Owns the format, which `docs/formats/object-format.md` draws, and builds objects from a log. Never uses a store.
+//! Owns the format, which `docs/formats/object-format.md` draws, and builds objects from a log.
+//! Never uses a store.
 //!
-//! Invariants: the objects of a partition follow each other without a gap; an object alone tells which of its records were
-//! aborted; no byte of an object is used before its checksum was compared.
+//! Invariants: the objects of a partition follow each other without a gap; an object alone tells
+//! which of its records were aborted; no byte of an object is used before its checksum was
+//! compared.
 
 mod block;
 mod build;

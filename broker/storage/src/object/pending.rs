@@ -51,14 +51,16 @@ impl Unmarked {
 }
 
 impl Trailer {
-    /// The producers whose aborted transactions begin before the end of this object, and end after it.
+    /// The producers whose aborted transactions begin before the end of this object, and end after
+    /// it.
     pub fn aborted_at_end(&self) -> impl Iterator<Item = ProducerId> {
         let end = self.object.name.end;
         let open = self.aborts.iter().filter(move |abort| abort.marker_offset >= end);
         open.map(|abort| abort.producer)
     }
 
-    /// The outcome of the producer's transaction that has no marker in this object; `None` if it is unknown.
+    /// The outcome of the producer's transaction that has no marker in this object; `None` if it is
+    /// unknown.
     pub fn outcome_at_end(&self, id: ProducerId) -> Option<Marker> {
         let end = self.object.name.end;
         let is_doubted = self.doubts.iter().any(|it| it.producer == id && it.end > end);

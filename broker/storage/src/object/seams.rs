@@ -6,8 +6,8 @@
 //!                                ^ seam
 //! ```
 //!
-//! The store keeps `c` and `d` for a while, but they have another history. If `e` and `f` are lost, a reader that finds objects
-//! by their names must take `b`, and must not take `c`.
+//! The store keeps `c` and `d` for a while, but they have another history. If `e` and `f` are lost,
+//! a reader that finds objects by their names must take `b`, and must not take `c`.
 
 use thalweg_protocol::{LeaderEpoch, Offset};
 
@@ -43,8 +43,8 @@ impl Seams {
         self.places.into_iter().take(self.count)
     }
 
-    /// Two seams become one seam if no object lies between them, or if there are too many. The joined seam admits no name
-    /// that either of them refuses.
+    /// Two seams become one seam if no object lies between them, or if there are too many. The
+    /// joined seam admits no name that either of them refuses.
     #[must_use]
     pub fn with(&self, seam: Seam) -> Self {
         let mut all: Vec<_> = self.all().chain([seam]).collect();

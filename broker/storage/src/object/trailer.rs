@@ -1,4 +1,5 @@
-//! The trailer of an object: sections with a checksum each, and a footer. Unknown sections are skipped.
+//! The trailer of an object: sections with a checksum each, and a footer. Unknown sections are
+//! skipped.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -128,8 +128,8 @@ impl Slot {
         self.used.store(self.table.tick(), Ordering::Relaxed);
     }
 
-    /// Keeps the file open until [`unpin`](Self::unpin) was called as often. Call this before unsynced bytes are
-    /// written.
+    /// Keeps the file open until [`unpin`](Self::unpin) was called as often. Call this before
+    /// unsynced bytes are written.
     pub fn pin(&self) {
         if self.pins.fetch_add(1, Ordering::AcqRel) == 0 {
             self.table.pinned.fetch_add(1, Ordering::Relaxed);
@@ -173,8 +173,8 @@ impl Slot {
         state.map = None;
     }
 
-    /// Closes the file, even if it is pinned. The next use reopens it. Holders of the file or of a slice of its map
-    /// keep them.
+    /// Closes the file, even if it is pinned. The next use reopens it. Holders of the file or of a
+    /// slice of its map keep them.
     pub fn close(&self) {
         let place = {
             let mut state = self.state.locked();
@@ -209,8 +209,8 @@ impl Slot {
         self.table.make_room();
     }
 
-    /// Called when the table has removed this slot from its order at `place`. Closes the slot, or puts it back if it
-    /// was used since or is pinned.
+    /// Called when the table has removed this slot from its order at `place`. Closes the slot, or
+    /// puts it back if it was used since or is pinned.
     pub(super) fn try_evict(self: &Arc<Self>, place: u64) -> Eviction {
         // A slot whose lock is taken is not the least recently used one, so do not wait for it.
         let Ok(mut state) = self.state.try_lock() else { return Eviction::Busy };

@@ -8,7 +8,8 @@ use thalweg_protocol::{
 /// How many batches are kept of each producer: as many as it may have in flight.
 pub(super) const REMEMBERED_MAX: usize = 5;
 
-/// A sequence up to this far behind is a duplicate, any other one a gap: half of the range of sequences.
+/// A sequence up to this far behind is a duplicate, any other one a gap: half of the range of
+/// sequences.
 const BEHIND_MAX: i64 = 1 << 30;
 
 /// The producer and the sequence numbers of a batch.
@@ -34,8 +35,8 @@ impl ProducerBatch {
     }
 }
 
-/// The sequence numbers of a batch. `None` for a producer that is not idempotent, and for the marker of a transaction:
-/// it has a producer id, but no sequence.
+/// The sequence numbers of a batch. `None` for a producer that is not idempotent, and for the
+/// marker of a transaction: it has a producer id, but no sequence.
 pub(crate) fn producer_batch(header: &BatchHeader) -> Option<ProducerBatch> {
     let has_sequence = header.is_idempotent() && !header.attributes.is_control();
     let is_transactional = header.attributes.is_transactional();
@@ -57,11 +58,13 @@ pub enum Membership {
     Plain,
     /// It may continue an open transaction, but not begin one.
     Unpermitted,
-    /// The coordinator has confirmed that the partition takes part in the transaction with this number.
+    /// The coordinator has confirmed that the partition takes part in the transaction with this
+    /// number.
     Permitted(TransactionNumber),
 }
 
-/// Whether a producer that the partition does not know may continue its sequence, instead of beginning at 0.
+/// Whether a producer that the partition does not know may continue its sequence, instead of
+/// beginning at 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Continuation {
     /// Never: Thalweg's producers request a new id.
@@ -69,7 +72,8 @@ pub enum Continuation {
     Never,
     /// If its state may have been discarded. Kafka's producers do not know that.
     AfterDiscard,
-    /// Always: [`ResumedSequences`](super::ResumedSequences) has found that no earlier batch is missing.
+    /// Always: [`ResumedSequences`](super::ResumedSequences) has found that no earlier batch is
+    /// missing.
     Always,
 }
 
@@ -96,8 +100,8 @@ impl RememberedBatch {
     }
 }
 
-/// How many records `later` comes after `earlier`. Sequences wrap around at 2^31: 0 if they are equal, 1 if `later` is
-/// next.
+/// How many records `later` comes after `earlier`. Sequences wrap around at 2^31: 0 if they are
+/// equal, 1 if `later` is next.
 pub(super) const fn distance(earlier: Sequence, later: Sequence) -> i64 {
     (later.get() as i64 - earlier.get() as i64).rem_euclid(1 << 31)
 }

@@ -12,7 +12,8 @@ use super::transaction::OpenTransaction;
 pub enum SequenceCheck {
     /// Append the batch, then [`apply`](super::ProducerTable::apply) it.
     New,
-    /// The batch is already stored. Respond like for the original, once the high watermark has passed it.
+    /// The batch is already stored. Respond like for the original, once the high watermark has
+    /// passed it.
     Duplicate(Duplicate),
     /// The batch is already stored, but so long ago that its offset is no longer known.
     Forgotten {
@@ -24,7 +25,8 @@ pub enum SequenceCheck {
     NeedsConfirmation,
     /// The batch would begin a transaction, and has no permit.
     NeedsPermit,
-    /// The batch has a permit, so the coordinator no longer knows this transaction of an earlier epoch.
+    /// The batch has a permit, so the coordinator no longer knows this transaction of an earlier
+    /// epoch.
     NeedsAbort(OpenTransaction),
 }
 
@@ -74,7 +76,8 @@ pub enum SequenceError {
         /// The batch's epoch.
         found: ProducerEpoch,
     },
-    /// The batch is not the first of its producer, but the partition has never had state of this producer.
+    /// The batch is not the first of its producer, but the partition has never had state of this
+    /// producer.
     #[error(
         "producer {producer} epoch {epoch}: sequence {found} of an unknown producer; \
          a new producer must begin with sequence 0"
@@ -85,7 +88,8 @@ pub enum SequenceError {
         /// The batch's first sequence.
         found: Sequence,
     },
-    /// The producer seems to continue a sequence that it began in an older topic, unless it still has to repeat earlier batches.
+    /// The producer seems to continue a sequence that it began in an older topic, unless it still
+    /// has to repeat earlier batches.
     #[error(
         "producer {producer} epoch {epoch}: sequence {found} of a producer that is new here; \
          send the batches that have failed before it, then this one again"

@@ -43,8 +43,8 @@ impl Producer {
         batch.max(self.marker.map(|marker| (marker.offset, marker.appended)))
     }
 
-    /// Whether the state must stay. A batch that the marker has overtaken may still be on its way, and only the number of
-    /// the marker refuses that batch.
+    /// Whether the state must stay. A batch that the marker has overtaken may still be on its way,
+    /// and only the number of the marker refuses that batch.
     pub(super) fn is_pinned(&self, now: TimestampMs) -> bool {
         if planted(Defect::DiscardMarkedProducer) {
             return self.open.is_some();
@@ -70,7 +70,8 @@ impl Producer {
         Ok(())
     }
 
-    /// Compares the sequences of a batch with the remembered ones; `None` if no batch is remembered.
+    /// Compares the sequences of a batch with the remembered ones; `None` if no batch is
+    /// remembered.
     pub(super) fn check_sequence(
         &self,
         batch: &ProducerBatch,
@@ -84,8 +85,8 @@ impl Producer {
         if epoch == self.epoch
             && let Some((stored, last_offset)) = self.find_stored(batch)
         {
-            // kafkajs reuses the sequence of a failed batch after an abort. As a duplicate, the records would be
-            // acknowledged in the next transaction without being stored in it.
+            // kafkajs reuses the sequence of a failed batch after an abort. As a duplicate, the
+            // records would be acknowledged in the next transaction without being stored in it.
             let mut has_ended =
                 self.marker.is_some() && self.open.is_none_or(|first| last_offset < first);
             if planted(Defect::AcceptEndedDuplicate) {
@@ -110,15 +111,17 @@ impl Producer {
             let original = Duplicate { base_offset: found.base_offset(), last_offset, appended };
             return Some((SequenceCheck::Duplicate(original), last_offset));
         }
-        // If fewer batches are known, nothing older was ever stored, so this batch is no duplicate. It failed before, and
-        // the one after it was accepted because a Kafka producer may continue at any sequence.
+        // If fewer batches are known, nothing older was ever stored, so this batch is no duplicate.
+        // It failed before, and the one after it was accepted because a Kafka producer may continue
+        // at any sequence.
         let oldest = self.batches.first().filter(|_| self.batches.len() == REMEMBERED_MAX)?;
         let is_older = is_before(batch.last, oldest.first) && is_before(batch.first, oldest.first);
         let below = oldest.base_offset();
         is_older.then(|| (SequenceCheck::Forgotten { below }, below.plus(-1)))
     }
 
-    /// Decides whether a batch with a new sequence may be appended: the first batch of a transaction needs a permit.
+    /// Decides whether a batch with a new sequence may be appended: the first batch of a
+    /// transaction needs a permit.
     pub(super) fn check_permit(
         &self,
         batch: &ProducerBatch,

@@ -1,17 +1,20 @@
 //! The state of a partition's idempotent producers, so that a retry is never stored twice.
 //!
-//! Owns the last five batches, the open transaction and the last marker of each producer, the decision whether a batch
-//! is new, and the format of the `.snapshot` file, which is Kafka's. Never reads a clock or a file.
+//! Owns the last five batches, the open transaction and the last marker of each producer, the
+//! decision whether a batch is new, and the format of the `.snapshot` file, which is Kafka's. Never
+//! reads a clock or a file.
 //!
-//! The state of idle producers is discarded. Thalweg's producers then get a new id, but Kafka's continue their sequences. So
-//! one of these may begin at any sequence if its id is below the *discarded end*, the id after the largest one of which state was
-//! ever discarded. All others begin at 0, or repeat the batch at which they continue. Otherwise the second batch could be stored
-//! although the first one has failed.
+//! The state of idle producers is discarded. Thalweg's producers then get a new id, but Kafka's
+//! continue their sequences. So one of these may begin at any sequence if its id is below the
+//! *discarded end*, the id after the largest one of which state was ever discarded. All others
+//! begin at 0, or repeat the batch at which they continue. Otherwise the second batch could be
+//! stored although the first one has failed.
 //!
 //! The producers of a mirror have the ids of another cluster. A *seal* in the log ends them all.
 //!
-//! Invariants: within one producer epoch, sequences have no gaps and no duplicates, except where state was discarded; a producer
-//! with an open transaction or a recent marker is discarded only by a seal; a decoded snapshot equals the table that it was made of.
+//! Invariants: within one producer epoch, sequences have no gaps and no duplicates, except where
+//! state was discarded; a producer with an open transaction or a recent marker is discarded only by
+//! a seal; a decoded snapshot equals the table that it was made of.
 
 mod batch;
 mod check;

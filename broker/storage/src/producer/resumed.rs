@@ -7,16 +7,17 @@ use thalweg_protocol::{LeaderEpoch, ProducerEpoch, ProducerId, Sequence};
 use super::batch::{ProducerBatch, is_before};
 use super::check::SequenceError;
 
-/// How often a producer has to send the batch at which it continues. Twice would do if every client repeated its batches in
-/// their order.
+/// How often a producer has to send the batch at which it continues. Twice would do if every client
+/// repeated its batches in their order.
 const ATTEMPTS: u32 = 3;
 
 /// Decides whether an unknown producer may continue its sequence.
 ///
-/// It has begun in an older topic of this name, or in a cluster whose data was deleted, and many of Kafka's clients fail for
-/// good if they cannot continue. But a new producer looks the same if its first batch has failed while the next one was on
-/// its way: storing that one would change their order. So the producer has to repeat the batch. Clients also repeat those
-/// before it, and earlier, so after some attempts there are none.
+/// It has begun in an older topic of this name, or in a cluster whose data was deleted, and many of
+/// Kafka's clients fail for good if they cannot continue. But a new producer looks the same if its
+/// first batch has failed while the next one was on its way: storing that one would change their
+/// order. So the producer has to repeat the batch. Clients also repeat those before it, and
+/// earlier, so after some attempts there are none.
 ///
 /// ```text
 ///     unknown -> observed: its batch is refused
@@ -41,8 +42,8 @@ struct Observed {
 impl ResumedSequences {
     /// Checks a batch whose producer is unknown. It may be appended if this succeeds.
     ///
-    /// Observes as many producers as the partition may have, `producers_max`: they arrive together when a topic was created
-    /// again, and each needs several attempts.
+    /// Observes as many producers as the partition may have, `producers_max`: they arrive together
+    /// when a topic was created again, and each needs several attempts.
     pub fn check(
         &mut self,
         batch: &ProducerBatch,
@@ -70,8 +71,8 @@ impl ResumedSequences {
         Err(SequenceError::Unconfirmed { producer, epoch, found: first })
     }
 
-    /// Call this for a batch that has failed for another reason. If it comes before the one that the producer has to repeat, the
-    /// producer does not continue there.
+    /// Call this for a batch that has failed for another reason. If it comes before the one that
+    /// the producer has to repeat, the producer does not continue there.
     pub fn failed(&mut self, producer: ProducerId, first: Sequence) {
         let observed = self.observed.get(&producer);
         if observed.is_some_and(|observed| is_before(first, observed.first)) {
@@ -102,7 +103,8 @@ mod tests {
         resumed.check(batch, LeaderEpoch::new(leader_epoch), PRODUCERS_MAX).is_ok()
     }
 
-    /// Sends batches of producer 7 in leader epoch 1, and returns the sequences of those that are accepted.
+    /// Sends batches of producer 7 in leader epoch 1, and returns the sequences of those that are
+    /// accepted.
     fn accepted(resumed: &mut ResumedSequences, sent: &[i32]) -> Vec<i32> {
         let accepted = sent.iter().filter(|it| check(resumed, &batch(7, **it), 1));
         accepted.copied().collect()

@@ -9,15 +9,17 @@
 //!   end  20  only in version 2: leader epoch of the origin 4, its offset 8, offset of the last seal 8
 //! ```
 //!
-//! Kafka and earlier releases know only version 1. So version 2 is written only for a table with an origin or a seal.
+//! Kafka and earlier releases know only version 1. So version 2 is written only for a table with an
+//! origin or a seal.
 //!
-//! A producer has a row for each of its batches, oldest first. Kafka writes one, and uses the last if there are several.
-//! Before them comes a row with sequence -1 for its last marker. Producers are sorted by id, so that equal tables have
-//! equal files. Values that do not exist are -1.
+//! A producer has a row for each of its batches, oldest first. Kafka writes one, and uses the last
+//! if there are several. Before them comes a row with sequence -1 for its last marker. Producers
+//! are sorted by id, so that equal tables have equal files. Values that do not exist are -1.
 //!
-//! The first row describes the log. Its producer id is the *discarded end*, or -1 if that is unknown. Its sequence and
-//! timestamp are -1, its last offset is that of the newest marker, and its last field is the lowest offset that was ever
-//! aborted. In a file, its number is the tag of that file. Kafka also writes rows without a batch, but with a timestamp.
+//! The first row describes the log. Its producer id is the *discarded end*, or -1 if that is
+//! unknown. Its sequence and timestamp are -1, its last offset is that of the newest marker, and
+//! its last field is the lowest offset that was ever aborted. In a file, its number is the tag of
+//! that file. Kafka also writes rows without a batch, but with a timestamp.
 
 use thalweg_foundation::defects::{self, Defect};
 use thalweg_protocol::{
@@ -158,7 +160,8 @@ impl ProducerTable {
             let row = cursor.row(index)?;
             has_log_row |= row.describes_log();
             if !has_log_row && row.number != NO_NUMBER {
-                // Kafka has seen a marker of this producer, and does not tell whether the log has aborted transactions.
+                // Kafka has seen a marker of this producer, and does not tell whether the log has
+                // aborted transactions.
                 table.lower_first_aborted(Offset::ZERO);
             }
             table.add_row(row);

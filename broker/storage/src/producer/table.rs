@@ -39,8 +39,9 @@ pub struct ProducerLimits {
 pub enum AfterTruncation {
     /// No marker and no batch of an idempotent producer was truncated.
     Unchanged,
-    /// Some batches were truncated. Older ones that they had displaced are not known, so the table is empty now: load
-    /// the newest snapshot at or below the new end and record the batches from there.
+    /// Some batches were truncated. Older ones that they had displaced are not known, so the table
+    /// is empty now: load the newest snapshot at or below the new end and record the batches from
+    /// there.
     Rebuild,
 }
 
@@ -55,11 +56,13 @@ pub(super) struct Origin {
 #[derive(Clone, Debug, Default)]
 pub struct ProducerTable {
     pub(super) producers: HashMap<ProducerId, Producer>,
-    /// The id after the largest one of which state was ever discarded; 0 if there is none, `None` if that is not known.
+    /// The id after the largest one of which state was ever discarded; 0 if there is none, `None`
+    /// if that is not known.
     pub(super) discarded_end: Option<ProducerId>,
     /// No aborted transaction begins below this offset; `None` if the log has never had one.
     pub(super) first_aborted: Option<Offset>,
-    /// No marker or seal lies above this offset, also of discarded producers; `None` if the log has never had one.
+    /// No marker or seal lies above this offset, also of discarded producers; `None` if the log has
+    /// never had one.
     pub(super) newest_marker: Option<Offset>,
     pub(super) origin: Option<Origin>,
     /// The offset of the last seal.
@@ -107,8 +110,8 @@ impl ProducerTable {
         std::mem::take(&mut self.displaced)
     }
 
-    /// Producers below this id may continue at any sequence, because their state may have been discarded. `None` if no
-    /// such id is known.
+    /// Producers below this id may continue at any sequence, because their state may have been
+    /// discarded. `None` if no such id is known.
     pub const fn discarded_end(&self) -> Option<ProducerId> {
         self.discarded_end
     }
@@ -117,8 +120,9 @@ impl ProducerTable {
         self.discarded_end = self.discarded_end.max(to);
     }
 
-    /// The leader epoch of the first batch with a producer id since the last seal, even if that batch is deleted. It tells
-    /// whether the producers are those of a mirror's source. Only logs that [track it](crate::LogOptions::tracks_origin) have it.
+    /// The leader epoch of the first batch with a producer id since the last seal, even if that
+    /// batch is deleted. It tells whether the producers are those of a mirror's source. Only logs
+    /// that [track it](crate::LogOptions::tracks_origin) have it.
     pub fn origin(&self) -> Option<LeaderEpoch> {
         self.origin.map(|origin| origin.epoch)
     }
@@ -139,7 +143,8 @@ impl ProducerTable {
         self.origin.is_some() || self.last_seal.is_some()
     }
 
-    /// Forgets all producers at a seal, so that their ids may be used again. The aborted transactions stay in the log.
+    /// Forgets all producers at a seal, so that their ids may be used again. The aborted
+    /// transactions stay in the log.
     pub(crate) fn seal(&mut self, offset: Offset) {
         *self = Self {
             discarded_end: Some(ProducerId::new(0)),
@@ -155,7 +160,8 @@ impl ProducerTable {
         self.producers.keys().copied()
     }
 
-    /// The epoch of `producer` and its known batches, oldest first. After a marker there may be none.
+    /// The epoch of `producer` and its known batches, oldest first. After a marker there may be
+    /// none.
     pub fn batches(&self, producer: ProducerId) -> Option<(ProducerEpoch, &[RememberedBatch])> {
         let found = self.producers.get(&producer)?;
         Some((found.epoch, &found.batches))
@@ -188,7 +194,8 @@ impl ProducerTable {
         self.first_aborted = Some(self.first_aborted.map_or(to, |first| first.min(to)));
     }
 
-    /// Call this for damaged or lost records that end at `end`. Each open transaction may have been aborted in them.
+    /// Call this for damaged or lost records that end at `end`. Each open transaction may have been
+    /// aborted in them.
     pub(crate) fn doubt_open_transactions(&mut self, end: Offset) -> Vec<Doubt> {
         if let Some(first_offset) = self.oldest_open() {
             self.lower_first_aborted(first_offset);
@@ -216,12 +223,14 @@ impl ProducerTable {
         now: TimestampMs,
     ) -> Result<SequenceCheck, SequenceError> {
         let found = self.producers.get(&batch.producer);
-        // Plain batches need no permit, so anybody may have sent them under the id of a transactional producer.
+        // Plain batches need no permit, so anybody may have sent them under the id of a
+        // transactional producer.
         let is_plain = batch.membership == Membership::Plain;
         let unknown = Producer::new(batch.epoch);
         let known = found.filter(|known| is_plain || known.is_transactional()).unwrap_or(&unknown);
         if batch.membership == Membership::Unpermitted && batch.epoch < known.epoch {
-            // Ask the coordinator first. If it has lost records, only the marker for this enlistment tells it the epoch.
+            // Ask the coordinator first. If it has lost records, only the marker for this
+            // enlistment tells it the epoch.
             return Ok(SequenceCheck::NeedsPermit);
         }
         known.check_writer(batch)?;
@@ -263,8 +272,9 @@ impl ProducerTable {
         first == Sequence::FIRST || may_continue
     }
 
-    /// Applies a batch that was appended or found in the log; `marker` is its content if it is a marker. `appended` is
-    /// the time of the append by the broker's clock, or the time of the restart when the table is rebuilt.
+    /// Applies a batch that was appended or found in the log; `marker` is its content if it is a
+    /// marker. `appended` is the time of the append by the broker's clock, or the time of the
+    /// restart when the table is rebuilt.
     ///
     /// Does not check the batch, because it is already in the log.
     pub fn apply(
@@ -290,11 +300,12 @@ impl ProducerTable {
         opened.map(TransactionChange::Opened)
     }
 
-    /// Like [`apply`](Self::apply), for a batch with sequences whose last record has the offset `last_offset`. Returns the
-    /// transaction that the batch opens.
+    /// Like [`apply`](Self::apply), for a batch with sequences whose last record has the offset
+    /// `last_offset`. Returns the transaction that the batch opens.
     ///
-    /// If there are `producers_max` producers, a new one replaces the one that has been idle longest. Among producers
-    /// without transactions only offsets decide, so that a restart or a follower builds the same table as the leader.
+    /// If there are `producers_max` producers, a new one replaces the one that has been idle
+    /// longest. Among producers without transactions only offsets decide, so that a restart or a
+    /// follower builds the same table as the leader.
     pub fn record(
         &mut self,
         batch: &ProducerBatch,
@@ -318,7 +329,8 @@ impl ProducerTable {
         known.open_transaction(producer)
     }
 
-    /// A marker needs no room: without it a transaction would never end. The coordinators limit the number of ids.
+    /// A marker needs no room: without it a transaction would never end. The coordinators limit the
+    /// number of ids.
     fn record_marker(
         &mut self,
         header: &BatchHeader,
@@ -435,7 +447,8 @@ impl ProducerTable {
         AfterTruncation::Rebuild
     }
 
-    /// A copy with only the batches, open transactions and markers below `end`. It lacks what later ones have displaced.
+    /// A copy with only the batches, open transactions and markers below `end`. It lacks what later
+    /// ones have displaced.
     pub(crate) fn below(&self, end: Offset) -> Self {
         let producers = self.producers.iter().map(|(id, known)| (*id, known.below(end)));
         let producers = producers.filter(|(_, known)| !known.is_empty()).collect();

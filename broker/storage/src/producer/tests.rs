@@ -144,8 +144,9 @@ fn kafkas_producers_continue_after_their_state_was_discarded() {
     assert!(check(&table, 0, 5, 6).unwrap_err().contains("unknown producer"), "gets a new id");
 }
 
-/// The partition refused a producer's first batch for a moment, and then stored the second one as that of a producer that
-/// continues. Taken for a duplicate, the first one would be acknowledged and lost.
+/// The partition refused a producer's first batch for a moment, and then stored the second one as
+/// that of a producer that continues. Taken for a duplicate, the first one would be acknowledged
+/// and lost.
 #[test]
 fn batch_that_was_overtaken_is_no_duplicate() {
     let mut table = discarded();
@@ -241,13 +242,14 @@ fn invalid_values_are_rejected_despite_valid_checksum() {
     assert!(forged(24, 0x80).contains("last offset"));
 }
 
-/// Whether the result says that the batch is stored, but its offset is only known to be below one in `last`.
+/// Whether the result says that the batch is stored, but its offset is only known to be below one
+/// in `last`.
 fn is_forgotten(found: Result<SequenceCheck, SequenceError>, last: std::ops::Range<i64>) -> bool {
     matches!(found, Ok(SequenceCheck::Forgotten { below }) if last.contains(&(below.get() - 1)))
 }
 
-/// Compares the decisions with a plain list of all appended batches, over random sends, retries, gaps, reloads of
-/// snapshots, and truncations with a rebuild.
+/// Compares the decisions with a plain list of all appended batches, over random sends, retries,
+/// gaps, reloads of snapshots, and truncations with a rebuild.
 #[test]
 fn random_retries_cause_no_duplicates_or_gaps() {
     let limits = ProducerLimits { producers_max: 100, expiration_ms: i64::MAX };

@@ -21,7 +21,8 @@ pub struct PendingMarker {
 }
 
 impl PendingMarker {
-    /// Stands for the commits of unknown producers. A seal takes their place, after all other markers.
+    /// Stands for the commits of unknown producers. A seal takes their place, after all other
+    /// markers.
     pub const UNKNOWN_COMMITS: Self = Self {
         pair: ProducerPair { id: ProducerId::NONE, epoch: ProducerEpoch::new(0) },
         marker: Marker::Commit,
@@ -52,11 +53,13 @@ pub struct Abort {
     pub marker_offset: Offset,
 }
 
-/// Offsets at which the batches of a producer have an unknown outcome, because the marker may lie in damaged or lost
-/// records. Otherwise the producer's next marker would decide, which may belong to another transaction.
+/// Offsets at which the batches of a producer have an unknown outcome, because the marker may lie
+/// in damaged or lost records. Otherwise the producer's next marker would decide, which may belong
+/// to another transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Doubt {
-    /// [`ProducerId::NONE`] for damage itself, which may hide whole transactions until it is repaired.
+    /// [`ProducerId::NONE`] for damage itself, which may hide whole transactions until it is
+    /// repaired.
     pub(crate) producer: ProducerId,
     pub(crate) from: Offset,
     /// The end of the damaged or lost records.
@@ -77,7 +80,8 @@ pub enum TransactionChange {
 }
 
 impl TransactionChange {
-    /// The entry for the aborted index, if the batch of `producer` at `offset` has aborted a transaction.
+    /// The entry for the aborted index, if the batch of `producer` at `offset` has aborted a
+    /// transaction.
     pub(crate) const fn abort(self, producer: ProducerId, offset: Offset) -> Option<Abort> {
         match self {
             Self::Ended { first_offset, marker: Marker::Abort } => {

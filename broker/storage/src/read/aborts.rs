@@ -6,8 +6,9 @@
 //!          ^ first offsets ^  open from 44           open from 53: the search ends
 //! ```
 //!
-//! An abort is listed in the segment of its marker. So the search goes on until no transaction that begins below the end
-//! of the range is open. An index whose file is missing, or does not match its segment, is rebuilt from the batches.
+//! An abort is listed in the segment of its marker. So the search goes on until no transaction that
+//! begins below the end of the range is open. An index whose file is missing, or does not match its
+//! segment, is rebuilt from the batches.
 
 use std::io;
 use std::ops::Range;
@@ -42,7 +43,8 @@ impl FoundAborts {
         index.open_from < range.end
     }
 
-    /// The first of these batches whose outcome is unknown. The batches of other producers stay readable.
+    /// The first of these batches whose outcome is unknown. The batches of other producers stay
+    /// readable.
     pub(super) fn first_doubted(
         &self,
         batches: &LogSlice,
@@ -66,8 +68,8 @@ impl FoundAborts {
 }
 
 impl LogReader {
-    /// The aborts that begin below `end` and whose marker is at or above `from`, ordered by first offset. May block on the
-    /// disk.
+    /// The aborts that begin below `end` and whose marker is at or above `from`, ordered by first
+    /// offset. May block on the disk.
     pub(crate) fn aborts_between(
         &self,
         segments: &Segments,
@@ -82,7 +84,8 @@ impl LogReader {
         }
     }
 
-    /// Fails with `WouldBlock` if it needs the disk although it may not block, or if `segments` are long outdated.
+    /// Fails with `WouldBlock` if it needs the disk although it may not block, or if `segments` are
+    /// long outdated.
     pub(crate) fn find_aborts(
         &self,
         segments: &Segments,
@@ -139,7 +142,8 @@ impl LogReader {
         Ok(index)
     }
 
-    /// Builds the index of the markers in `range`, which begins with a segment, from an earlier snapshot and the batches.
+    /// Builds the index of the markers in `range`, which begins with a segment, from an earlier
+    /// snapshot and the batches.
     pub(crate) fn rebuild_aborts(
         &self,
         segments: &Segments,
@@ -150,8 +154,9 @@ impl LogReader {
         let first = self.batch_at(range.start).ok().flatten();
         let latest = first.map_or(range.start, |first| first.last_offset());
         snapshots.retain(|offset| *offset <= latest);
-        // Keep all open transactions: after an interrupted compaction, aborted batches may lie below `removed_tombstones_end`.
-        // A transaction whose marker was removed has no batches, so listing it hides nothing.
+        // Keep all open transactions: after an interrupted compaction, aborted batches may lie
+        // below `removed_tombstones_end`. A transaction whose marker was removed has no batches, so
+        // listing it hides nothing.
         let read = Shared::read_snapshot_as_written;
         let replayed =
             self.shared.replay_from_snapshot(segments, &snapshots, read, range, false)?;
@@ -159,8 +164,9 @@ impl LogReader {
         Ok(AbortedIndex::new(replayed.aborts, open_from, replayed.doubts))
     }
 
-    /// Gives `new`, which is about to replace the closed segments of `group`, those of their aborts that `keeps` selects.
-    /// If one of the indexes has doubts, the first read rebuilds the index of `new`.
+    /// Gives `new`, which is about to replace the closed segments of `group`, those of their aborts
+    /// that `keeps` selects. If one of the indexes has doubts, the first read rebuilds the index of
+    /// `new`.
     pub(crate) fn inherit_aborts(
         &self,
         group: &[&Arc<Segment>],

@@ -12,7 +12,8 @@ impl LogReader {
     /// Writes the checksums of the synced batches in the active segment. Call it before each
     /// checkpoint of the recovery point.
     pub fn save_checksums(&self) {
-        // Load the list before the recovery point, which a truncation lowers before it changes the list.
+        // Load the list before the recovery point, which a truncation lowers before it changes the
+        // list.
         let segments = self.shared.segments.load_full();
         segments.active().into_iter().for_each(|active| self.save_checksums_of(active));
     }

@@ -46,8 +46,9 @@ impl JournaledLog for Shared {
     }
 }
 
-/// Syncs the first logs of `readers`, which are all in `dir`, with one frame of the journal. Returns a result for each of these
-/// logs: the result of [`LogReader::sync`], or `None` if the log needs that call. Pass the remaining logs in another call.
+/// Syncs the first logs of `readers`, which are all in `dir`, with one frame of the journal.
+/// Returns a result for each of these logs: the result of [`LogReader::sync`], or `None` if the log
+/// needs that call. Pass the remaining logs in another call.
 ///
 /// After an error nothing is published, and the directory is offline.
 pub fn sync_by_journal<'a>(
@@ -76,15 +77,16 @@ pub fn sync_by_journal<'a>(
 }
 
 impl LogReader {
-    /// Makes the log independent of the journal until the result is dropped. Before bytes of a segment are replaced, the log's
-    /// entries must also be [voided](LogDir::void_journal_entries).
+    /// Makes the log independent of the journal until the result is dropped. Before bytes of a
+    /// segment are replaced, the log's entries must also be [voided](LogDir::void_journal_entries).
     pub(crate) fn withdraw_from_journal(&self) -> Result<Withdrawal<'_>, LogError> {
         let journal = self.dir().journal();
         let withdrawal = journal.withdraw(self.partition());
         if planted(Defect::WithdrawWithoutSync) {
             return Ok(withdrawal);
         }
-        // This log may have been deleted during a compaction. Then the entries belong to a new log of the same partition.
+        // This log may have been deleted during a compaction. Then the entries belong to a new log
+        // of the same partition.
         if let Some(write_back) = journal.write_back_of(self.partition()) {
             write_back.run().map_err(|error| LogError::io("sync", self.folder(), error))?;
         }

@@ -1,5 +1,5 @@
-//! Reading a log without the writer's lock: by offset without a copy, by time, with the aborted transactions, for
-//! replicas, for scrubs and syncs.
+//! Reading a log without the writer's lock: by offset without a copy, by time, with the aborted
+//! transactions, for replicas, for scrubs and syncs.
 
 mod aborts;
 mod changes;

@@ -6,8 +6,9 @@ use super::reader::LogReader;
 use crate::segment::{NEXT_SEGMENT_FILE, PreparedFile, RESERVE_FIRST_BYTES};
 
 impl LogReader {
-    /// Prepares what the writer has requested: see [`Log::wants_preparation`](crate::Log::wants_preparation). Errors
-    /// are left to the append that needs the blocks or the file. Waits for the disk.
+    /// Prepares what the writer has requested: see
+    /// [`Log::wants_preparation`](crate::Log::wants_preparation). Errors are left to the append
+    /// that needs the blocks or the file. Waits for the disk.
     pub fn prepare(&self) {
         let preallocation = &self.shared.preallocation;
         let Some(request) = preallocation.take_request() else { return };

@@ -3,12 +3,12 @@
 //!
 //! The newest small batches come from memory (`segment/recent.rs`).
 //!
-//! Selects whole batches, from the one that contains the offset up to a limit. Never returns bytes at or above the log
-//! end that it saw.
+//! Selects whole batches, from the one that contains the offset up to a limit. Never returns bytes
+//! at or above the log end that it saw.
 //!
-//! The bytes of a read are in memory, and are fresh (`segment/freshness.rs`) or were just verified. Threads that must not
-//! block use [`LogReader::read_nonblocking`], and leave the read to another thread if it needs the disk or a long
-//! verification.
+//! The bytes of a read are in memory, and are fresh (`segment/freshness.rs`) or were just verified.
+//! Threads that must not block use [`LogReader::read_nonblocking`], and leave the read to another
+//! thread if it needs the disk or a long verification.
 
 use std::sync::Arc;
 use std::{fmt, io};
@@ -34,8 +34,8 @@ use crate::state::EpochTable;
 /// The most bytes that a read verifies on a thread that must not block: a matter of microseconds.
 const VERIFIED_AT_ONCE_BYTES: u64 = 256 * 1024;
 
-/// Reads below this size return a copy. The encoder of a response would copy them from the map, where a failing disk
-/// raises `SIGBUS`.
+/// Reads below this size return a copy. The encoder of a response would copy them from the map,
+/// where a failing disk raises `SIGBUS`.
 const MAPPED_BYTES_MIN: usize = 1024;
 
 /// Whole batches as stored in the log: a copy, or a [`LogSlice`]. The bytes stay valid and
@@ -90,8 +90,8 @@ impl Read<LogSlice> {
 }
 
 impl<B> Read<B> {
-    /// The batches; empty if there is no data yet. The first batch contains the requested offset and may begin below
-    /// it.
+    /// The batches; empty if there is no data yet. The first batch contains the requested offset
+    /// and may begin below it.
     pub const fn bytes(&self) -> &B {
         &self.bytes
     }
@@ -171,9 +171,10 @@ impl Bounds {
 }
 
 impl LogReader {
-    /// Copies whole batches from the one that contains `from`, below the offset `below` (usually the high watermark),
-    /// of at most `bytes_max` bytes. With `at_least_one`, returns one batch even if it is larger. A read ends with its
-    /// segment, so there may be more data than it returns. May block on the disk.
+    /// Copies whole batches from the one that contains `from`, below the offset `below` (usually
+    /// the high watermark), of at most `bytes_max` bytes. With `at_least_one`, returns one batch
+    /// even if it is larger. A read ends with its segment, so there may be more data than it
+    /// returns. May block on the disk.
     pub fn read(
         &self,
         from: Offset,
@@ -207,8 +208,8 @@ impl LogReader {
         self.read_resident(from, Bounds::new(bytes_max, below, at_least_one))
     }
 
-    /// Like [`read`](Self::read), and also returns the [aborted transactions](Read::aborted). `below` is at most the
-    /// [last stable offset](Self::last_stable_offset).
+    /// Like [`read`](Self::read), and also returns the [aborted transactions](Read::aborted).
+    /// `below` is at most the [last stable offset](Self::last_stable_offset).
     pub fn read_committed(
         &self,
         from: Offset,
@@ -294,7 +295,8 @@ impl LogReader {
         Ok(Read::empty(from))
     }
 
-    /// After a failure the directory serves only synced records: the others may be gone after a restart.
+    /// After a failure the directory serves only synced records: the others may be gone after a
+    /// restart.
     pub(crate) fn readable_end(&self, log_end: Offset) -> Offset {
         if self.dir().is_offline() { log_end.min(self.synced_end()) } else { log_end }
     }
@@ -344,7 +346,8 @@ impl LogReader {
             InSegment::TooLong => Ok(InLog::Cold),
             // A truncation changed the epochs during the read.
             InSegment::Bad(_) if self.log_end() < log_end => Ok(InLog::Nothing),
-            // A failed write-back may lose pages that the journal still has, so readers must not skip these records.
+            // A failed write-back may lose pages that the journal still has, so readers must not
+            // skip these records.
             InSegment::Bad(range)
                 if self.dir().is_offline() && range.next_good > self.recovery_point() =>
             {
@@ -356,8 +359,8 @@ impl LogReader {
         }
     }
 
-    /// Takes the aborted transactions from the segments that the batches came from. In a newer list, compaction may have
-    /// removed both the aborted batches and their entries.
+    /// Takes the aborted transactions from the segments that the batches came from. In a newer
+    /// list, compaction may have removed both the aborted batches and their entries.
     fn add_aborted(
         &self,
         read: Read<LogSlice>,
@@ -470,7 +473,8 @@ impl SegmentRead<'_> {
         if planted(Defect::SendMergedBatchAsIs) {
             is_shortened = false;
         }
-        // The next segment may begin inside this batch: a reader that waited for the whole batch would wait forever.
+        // The next segment may begin inside this batch: a reader that waited for the whole batch
+        // would wait forever.
         let is_unreadable = header.attributes.is_lost() || header.last_offset() >= end_offset;
         let is_uncommitted = header.last_offset() >= bounds.below;
         // These answers rely on the header alone, so damage must not have changed it.
@@ -509,7 +513,8 @@ impl SegmentRead<'_> {
         self.load(file, &first, &last)
     }
 
-    /// Brings the batches from `first` to `last` into memory, and verifies them unless they are fresh.
+    /// Brings the batches from `first` to `last` into memory, and verifies them unless they are
+    /// fresh.
     fn load(
         &self,
         file: &dyn File,
@@ -561,7 +566,8 @@ impl SegmentRead<'_> {
         self.blocking == Blocking::Forbidden && bytes_to_verify > VERIFIED_AT_ONCE_BYTES
     }
 
-    /// Records a damaged batch and reads again: the read then ends before the batch, begins after it, or reports it.
+    /// Records a damaged batch and reads again: the read then ends before the batch, begins after
+    /// it, or reports it.
     fn read_around(&self, file: &dyn File, damage: Damage) -> io::Result<InSegment> {
         self.segment.quarantine_damage(file, damage, self.visible, self.end_offset)?;
         self.read(file)
@@ -574,8 +580,8 @@ fn is_empty_batch(header: &BatchHeader) -> bool {
     header.record_count == 0 && !header.is_idempotent() && is_plain
 }
 
-/// The last batch that ends within the byte `limit` and below the offset `below`, or `first`. Also returns the walk if
-/// it stopped at damage.
+/// The last batch that ends within the byte `limit` and below the offset `below`, or `first`. Also
+/// returns the walk if it stopped at damage.
 fn last_within<'a>(
     segment: &Segment,
     first: LocatedBatch,

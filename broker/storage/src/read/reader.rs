@@ -1,10 +1,10 @@
 //! The view of a log for fetches, the flusher and timers. It needs no lock of the writer.
 //!
-//! Owns the values that the writer publishes: segment list, log start, log end, synced end, epochs, unstable
-//! transactions. Never writes a batch.
+//! Owns the values that the writer publishes: segment list, log start, log end, synced end, epochs,
+//! unstable transactions. Never writes a batch.
 //!
-//! The writer publishes in the order *segment list, visible length, log end*. Readers load in the opposite order, so
-//! that the segments they see contain everything below the log end they see.
+//! The writer publishes in the order *segment list, visible length, log end*. Readers load in the
+//! opposite order, so that the segments they see contain everything below the log end they see.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -64,11 +64,13 @@ pub(crate) struct Shared {
     pub(crate) unstable: Unstable,
     /// False as long as the log has no marker.
     pub(crate) may_have_markers: AtomicBool,
-    /// See [`ProducerTable::first_aborted`](crate::ProducerTable::first_aborted); the largest offset if there is none.
+    /// See [`ProducerTable::first_aborted`](crate::ProducerTable::first_aborted); the largest
+    /// offset if there is none.
     pub(crate) first_aborted: AtomicI64,
     /// The offsets of the damaged ranges that a replay has skipped; see `recovery/skipped.rs`.
     pub(crate) skipped: Mutex<BTreeSet<Offset>>,
-    /// Locked while compaction replaces files, and by truncations and deletions. Lock order: after the writer's lock.
+    /// Locked while compaction replaces files, and by truncations and deletions. Lock order: after
+    /// the writer's lock.
     pub(crate) exchange: Mutex<()>,
 }
 
@@ -90,7 +92,8 @@ impl Shared {
 
     /// Waits until no files are being replaced, and prevents that until the guard is dropped.
     pub(crate) fn exchange(&self) -> std::sync::MutexGuard<'_, ()> {
-        // Guards no value, and after a failed replacement the directory is offline, so poisoning can be ignored.
+        // Guards no value, and after a failed replacement the directory is offline, so poisoning
+        // can be ignored.
         self.exchange.locked()
     }
 }
@@ -115,13 +118,14 @@ impl LogReader {
         &self.shared.partition_dir.path
     }
 
-    /// The first offset that can be read from this log. Clients of a tiered topic can read earlier offsets from the store.
+    /// The first offset that can be read from this log. Clients of a tiered topic can read earlier
+    /// offsets from the store.
     pub fn local_start(&self) -> Offset {
         Offset::new(self.shared.log_start.load(Ordering::Acquire))
     }
 
-    /// The log start for the directory's checkpoint; call it under the checkpoint's lock. `None` during a truncation, which
-    /// writes the new log start before it publishes it.
+    /// The log start for the directory's checkpoint; call it under the checkpoint's lock. `None`
+    /// during a truncation, which writes the new log start before it publishes it.
     pub fn local_start_to_checkpoint(&self) -> Option<Offset> {
         (!self.shared.ends.is_truncating()).then(|| self.local_start())
     }
@@ -136,7 +140,8 @@ impl LogReader {
         self.shared.ends.synced_end()
     }
 
-    /// The offset after the last record that is on stable storage in the log's own files, not only in the journal.
+    /// The offset after the last record that is on stable storage in the log's own files, not only
+    /// in the journal.
     pub fn recovery_point(&self) -> Offset {
         self.shared.ends.recovery_point()
     }
@@ -147,8 +152,8 @@ impl LogReader {
         RecoveryMark { partition: self.partition(), synced_end, log_end }
     }
 
-    /// The first offset of the oldest transaction that is open or whose marker is not committed; at most
-    /// `high_watermark`, and at least the log start.
+    /// The first offset of the oldest transaction that is open or whose marker is not committed; at
+    /// most `high_watermark`, and at least the log start.
     ///
     /// Forgets the markers below `high_watermark`, so call it whenever the high watermark rises.
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
@@ -161,7 +166,8 @@ impl LogReader {
         self.shared.unstable.open_transactions()
     }
 
-    /// False for a log that has never had a transaction. Such a log has neither markers nor aborted records.
+    /// False for a log that has never had a transaction. Such a log has neither markers nor aborted
+    /// records.
     pub fn may_have_markers(&self) -> bool {
         self.shared.may_have_markers.load(Ordering::Acquire)
     }
@@ -193,7 +199,8 @@ impl LogReader {
 
     /// The largest epoch not above `epoch`, and the offset where it ends; `None` in an empty log.
     pub fn epoch_end(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
-        // Load the log end first. Otherwise an epoch that begins in between could seem to end before its start.
+        // Load the log end first. Otherwise an epoch that begins in between could seem to end
+        // before its start.
         let log_end = self.log_end();
         self.shared.epochs.load().epoch_end(epoch, log_end)
     }
@@ -203,17 +210,17 @@ impl LogReader {
         self.shared.epochs.load().epoch_at(offset)
     }
 
-    /// Producers below this id may continue at any sequence. A follower needs it, because it may have copied the log when
-    /// the batches of these producers were gone.
+    /// Producers below this id may continue at any sequence. A follower needs it, because it may
+    /// have copied the log when the batches of these producers were gone.
     pub fn discarded_producers_end(&self) -> ProducerId {
         ProducerId::new(self.shared.discarded_producers_end.load(Ordering::Acquire))
     }
 
-    /// Call this before the folder of a deleted partition is removed, so that the space that readers still occupy is
-    /// counted.
+    /// Call this before the folder of a deleted partition is removed, so that the space that
+    /// readers still occupy is counted.
     pub fn discard(&self) {
-        // A log that could not be closed must not wait for a write-back into a missing folder. A failure takes the directory
-        // offline.
+        // A log that could not be closed must not wait for a write-back into a missing folder. A
+        // failure takes the directory offline.
         drop(self.withdraw_from_journal());
         for segment in self.segments().as_slice() {
             segment.discard();
@@ -231,8 +238,8 @@ impl LogReader {
         self.shared.was_truncated.load(Ordering::Acquire)
     }
 
-    /// The ranges that are known to be damaged, without those that were deleted or truncated. One atomic load in a log
-    /// that never had damage.
+    /// The ranges that are known to be damaged, without those that were deleted or truncated. One
+    /// atomic load in a log that never had damage.
     pub fn bad_ranges(&self) -> Vec<BadRange> {
         self.ranges_of(|segment| segment.bad().all())
     }
@@ -262,8 +269,8 @@ impl LogReader {
         found
     }
 
-    /// Has reads verify the records that were appended before the previous call, and frees large aborted indexes. Call it
-    /// at regular intervals.
+    /// Has reads verify the records that were appended before the previous call, and frees large
+    /// aborted indexes. Call it at regular intervals.
     pub fn expire_freshness(&self) {
         let segments = self.segments();
         for segment in segments.as_slice() {
@@ -274,7 +281,8 @@ impl LogReader {
         }
     }
 
-    /// Frees the memory of the batches that were appended before the previous call. Call it at regular intervals.
+    /// Frees the memory of the batches that were appended before the previous call. Call it at
+    /// regular intervals.
     pub fn expire_recent_batches(&self) {
         self.shared.recent.expire();
     }

@@ -231,8 +231,8 @@ impl Shared {
         Ok(pass)
     }
 
-    /// The state at the end of the range `aborts`, and the aborts within that range. Begins with the last of these
-    /// snapshots that `read` returns.
+    /// The state at the end of the range `aborts`, and the aborts within that range. Begins with
+    /// the last of these snapshots that `read` returns.
     pub(crate) fn replay_from_snapshot(
         &self,
         segments: &Segments,

@@ -17,19 +17,22 @@ use crate::segment::{Damage, LocatedBatch, Lookup, Segment, is_intact};
 /// A bound above all offsets.
 const ANY: Offset = Offset::new(i64::MAX);
 
-/// The largest batch that is verified for a comparison. After an election, writes wait for thousands of comparisons.
+/// The largest batch that is verified for a comparison. After an election, writes wait for
+/// thousands of comparisons.
 const COMPARED_VERIFIED_BYTES_MAX: usize = 64 * 1024;
 
 impl LogReader {
-    /// Whole batches for a follower whose log ends at `from`. Like [`read`](Self::read), but up to the log end.
+    /// Whole batches for a follower whose log ends at `from`. Like [`read`](Self::read), but up to
+    /// the log end.
     ///
     /// The first batch may begin below `from`:
-    /// - An empty batch without a producer: compaction merged neighbours while the follower was away. It is returned
-    ///   alone, shortened so that it begins at `from`.
-    /// - Any other batch is returned whole. Only a follower without records can request it, because it starts over at a
-    ///   log start inside the batch; [`append_replicated`](crate::Log::append_replicated) accepts it. A follower with
-    ///   records ends at a batch boundary of its leader, since their histories match. And compaction never changes the
-    ///   first and last offset of a batch that has records or belongs to a producer.
+    /// - An empty batch without a producer: compaction merged neighbours while the follower was
+    ///   away. It is returned alone, shortened so that it begins at `from`.
+    /// - Any other batch is returned whole. Only a follower without records can request it, because
+    ///   it starts over at a log start inside the batch;
+    ///   [`append_replicated`](crate::Log::append_replicated) accepts it. A follower with records
+    ///   ends at a batch boundary of its leader, since their histories match. And compaction never
+    ///   changes the first and last offset of a batch that has records or belongs to a producer.
     pub fn read_replica(
         &self,
         from: Offset,
@@ -70,11 +73,12 @@ impl LogReader {
         self.read_resident(from, Bounds::for_replica(bytes_max, ANY, at_least_one))
     }
 
-    /// The checksum of the batch that ends at `end`. Two replicas with equal epochs compare it to detect different
-    /// bytes. `None` if no batch ends there or compaction changed it. Reads the log itself, so that the comparison
-    /// works after a restart. May block on the disk.
+    /// The checksum of the batch that ends at `end`. Two replicas with equal epochs compare it to
+    /// detect different bytes. `None` if no batch ends there or compaction changed it. Reads the
+    /// log itself, so that the comparison works after a restart. May block on the disk.
     ///
-    /// A large batch is not verified. If the checksums differ, ask [`is_damaged_at`](Self::is_damaged_at) on both sides.
+    /// A large batch is not verified. If the checksums differ, ask
+    /// [`is_damaged_at`](Self::is_damaged_at) on both sides.
     pub fn checksum_before(&self, end: Offset) -> Result<Option<u32>, ReadError> {
         if end <= self.local_start() || end > self.log_end() {
             return Ok(None);
@@ -89,8 +93,8 @@ impl LogReader {
         Ok(last.filter(|header| header.next_offset() == end).map(|header| header.crc))
     }
 
-    /// Verifies the checksum of the batch that contains `offset`, even if it is fresh. A damaged batch is recorded,
-    /// and reads of it fail from then on. May block on the disk.
+    /// Verifies the checksum of the batch that contains `offset`, even if it is fresh. A damaged
+    /// batch is recorded, and reads of it fail from then on. May block on the disk.
     pub fn check_batch(&self, offset: Offset) -> Result<(), ReadError> {
         let verify = |segment: &Segment, file: &dyn File, found: &LocatedBatch, end_offset| {
             self.verify(segment, file, found, end_offset)
@@ -104,7 +108,8 @@ impl LogReader {
         Ok(self.bad_ranges().iter().any(|range| range.contains(offset)))
     }
 
-    /// Whether the batch that contains `offset` exists, and the checksum list lacks it. May block on the disk.
+    /// Whether the batch that contains `offset` exists, and the checksum list lacks it. May block
+    /// on the disk.
     pub fn is_unlisted_at(&self, offset: Offset) -> Result<bool, ReadError> {
         let listing = self.look_up(offset, |segment, _, found, _| {
             ChecksumReader::new(segment.checksums()).compare(&found.header)
@@ -112,7 +117,8 @@ impl LogReader {
         Ok(listing? == Some(Listing::Unlisted))
     }
 
-    /// Whether the batch that contains `offset` has a valid checksum and is not foreign, whatever its leader epoch.
+    /// Whether the batch that contains `offset` has a valid checksum and is not foreign, whatever
+    /// its leader epoch.
     pub(crate) fn has_valid_checksum_at(&self, offset: Offset) -> Result<bool, ReadError> {
         let is_valid = self.look_up(offset, |segment, file, found, _| {
             Ok(is_intact(file, found, &mut Vec::new())?
@@ -143,7 +149,8 @@ impl LogReader {
         self.look_up(offset, |_, _, found, _| Ok(found.header))
     }
 
-    /// Runs `look` on the batch that contains `offset`. Its last argument is the offset at which the segment ends.
+    /// Runs `look` on the batch that contains `offset`. Its last argument is the offset at which
+    /// the segment ends.
     fn look_up<T>(
         &self,
         offset: Offset,

@@ -1,12 +1,14 @@
-//! Scrubbing: finds damage before a reader does. Checks all segments batch by batch, in small pieces.
+//! Scrubbing: finds damage before a reader does. Checks all segments batch by batch, in small
+//! pieces.
 //!
-//! Covers what is on stable storage, also in the active segment. Each header must continue the one before, each
-//! batch must pass the checks of `verify.rs`. A damaged range is recorded: reads of it return an error with the next
-//! good offset. Everything else continues, and no data is removed. A segment without damage gets the entries that its
-//! checksum list lacks, once the other replicas have confirmed those batches (`witnesses.rs`).
+//! Covers what is on stable storage, also in the active segment. Each header must continue the one
+//! before, each batch must pass the checks of `verify.rs`. A damaged range is recorded: reads of it
+//! return an error with the next good offset. Everything else continues, and no data is removed. A
+//! segment without damage gets the entries that its checksum list lacks, once the other replicas
+//! have confirmed those batches (`witnesses.rs`).
 //!
-//! Never takes the writer's lock. Removes from the page cache what it loaded, so that old segments do not displace the
-//! data that readers use.
+//! Never takes the writer's lock. Removes from the page cache what it loaded, so that old segments
+//! do not displace the data that readers use.
 
 use std::io;
 
@@ -32,7 +34,8 @@ pub struct ScrubPosition {
     position: u64,
     /// The base offset of the next batch.
     expected: Offset,
-    /// The segment's identity. Compaction, repair and truncation replace a segment by another one of the same name.
+    /// The segment's identity. Compaction, repair and truncation replace a segment by another one
+    /// of the same name.
     identity: u64,
     /// Whether the checksum list lacks an earlier batch of the segment.
     has_unlisted: bool,
@@ -92,8 +95,8 @@ impl LogReader {
         self.scrub_with(from, bytes_max, &|_| OtherReplicas::default())
     }
 
-    /// Checks about `bytes_max` bytes of the synced records, beginning at `from` or at the log start.
-    /// Blocks on the disk.
+    /// Checks about `bytes_max` bytes of the synced records, beginning at `from` or at the log
+    /// start. Blocks on the disk.
     pub fn scrub_with(
         &self,
         from: Option<ScrubPosition>,
@@ -205,7 +208,8 @@ impl Piece<'_> {
         Ok(self.done)
     }
 
-    /// Returns whether the other replicas have decided about the batch. Adds a foreign batch to `foreign`.
+    /// Returns whether the other replicas have decided about the batch. Adds a foreign batch to
+    /// `foreign`.
     fn ask_witnesses(&mut self, batch: &[u8], foreign: &mut Option<BadRange>) -> io::Result<bool> {
         let batch = Batch::decode(&Bytes::copy_from_slice(batch)).map_err(io::Error::other)?;
         let base = batch.header.base_offset;

@@ -1,8 +1,9 @@
-//! Ties the bytes of a response to their segment: to see whether they occupy disk space that is needed, and to copy them
-//! without touching the map.
+//! Ties the bytes of a response to their segment: to see whether they occupy disk space that is
+//! needed, and to copy them without touching the map.
 //!
-//! The file system frees the blocks of a deleted segment only when no reader holds a slice of it any more. If the disk
-//! is full, the server can close connections that hold such slices for too long.
+//! The file system frees the blocks of a deleted segment only when no reader holds a slice of it
+//! any more. If the disk is full, the server can close connections that hold such slices for too
+//! long.
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -26,7 +27,8 @@ impl SegmentPin {
         Self { segment: Arc::clone(segment), dir: Arc::clone(dir), map }
     }
 
-    /// The addresses of the map that contains the bytes. The ranges of two pins are equal or disjoint.
+    /// The addresses of the map that contains the bytes. The ranges of two pins are equal or
+    /// disjoint.
     pub fn addresses(&self) -> Range<usize> {
         self.map.addresses()
     }
@@ -44,8 +46,9 @@ impl SegmentPin {
         self.addresses().contains(&source.as_ptr().addr())
     }
 
-    /// Copies `source` to `target`, which has the same length. Reads the file if `source` lies in the map: if its page was
-    /// evicted and the disk fails, that returns an error, whereas touching the map raises `SIGBUS`.
+    /// Copies `source` to `target`, which has the same length. Reads the file if `source` lies in
+    /// the map: if its page was evicted and the disk fails, that returns an error, whereas touching
+    /// the map raises `SIGBUS`.
     pub fn copy(&self, source: &[u8], target: &mut [u8]) -> io::Result<()> {
         if self.contains(source) {
             return self.map.read(source.as_ptr().addr() - self.addresses().start, target);

@@ -1,9 +1,11 @@
 //! Syncing a log in place, in its own files, and publishing the synced end and the recovery point.
 //!
-//! Owns the order: load the log end, sync the segments, the folder and the epochs, then publish that log end as the
-//! synced end. Never retries a failed sync, because the page cache may have dropped the unwritten data.
+//! Owns the order: load the log end, sync the segments, the folder and the epochs, then publish
+//! that log end as the synced end. Never retries a failed sync, because the page cache may have
+//! dropped the unwritten data.
 //!
-//! Invariant: everything below the synced end is on stable storage, including the names of its files.
+//! Invariant: everything below the synced end is on stable storage, including the names of its
+//! files.
 
 use std::io;
 use std::sync::Arc;
@@ -19,8 +21,9 @@ use crate::segment::Segment;
 use crate::state::{EPOCH_FILE, checkpoint};
 
 impl LogReader {
-    /// Syncs everything that was appended before the call. Returns the log end at that time, or less if the log was
-    /// truncated meanwhile. Can be called from any thread; concurrent calls run one after the other.
+    /// Syncs everything that was appended before the call. Returns the log end at that time, or
+    /// less if the log was truncated meanwhile. Can be called from any thread; concurrent calls run
+    /// one after the other.
     ///
     /// After an error nothing is published, and the directory is offline.
     pub fn sync(&self) -> io::Result<Offset> {
@@ -60,8 +63,8 @@ impl LogReader {
         })
     }
 
-    /// Makes the epochs below `end` independent of their batches, which are about to be deleted. After an error the
-    /// directory is offline.
+    /// Makes the epochs below `end` independent of their batches, which are about to be deleted.
+    /// After an error the directory is offline.
     pub(crate) fn save_epochs_below(&self, end: Offset) -> io::Result<()> {
         if planted(Defect::DeleteBeforeEpochs) {
             return Ok(());
@@ -112,11 +115,13 @@ impl LogReader {
         self.shared.folder_names.sync(|| partition_dir.fs.sync_folder(&partition_dir.path))
     }
 
-    /// Writes the epochs durably if they changed. On a full disk the old file is removed instead: without a file, a
-    /// restart reads the epochs from the batches, but it would trust an outdated file.
+    /// Writes the epochs durably if they changed. On a full disk the old file is removed instead:
+    /// without a file, a restart reads the epochs from the batches, but it would trust an outdated
+    /// file.
     pub(crate) fn save_epochs(&self) -> io::Result<()> {
         let shared = &self.shared;
-        // Also waits for a write that another thread has begun. If that write fails, the flag is set again.
+        // Also waits for a write that another thread has begun. If that write fails, the flag is
+        // set again.
         let _one_at_a_time = shared.saving_epochs.locked();
         if !shared.epochs_dirty.swap(false, Ordering::AcqRel) {
             return Ok(());
@@ -139,8 +144,8 @@ impl LogReader {
         }
     }
 
-    /// Whether this log keeps a file open for unsynced bytes, although such files exceed the limit of open files. Its writer
-    /// has to sync it then.
+    /// Whether this log keeps a file open for unsynced bytes, although such files exceed the limit
+    /// of open files. Its writer has to sync it then.
     pub fn exceeds_open_files(&self) -> bool {
         self.dir().open_files().has_too_many_pinned()
             && self.shared.segments.load().as_slice().iter().rev().any(|segment| segment.is_dirty())

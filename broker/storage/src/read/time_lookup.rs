@@ -1,8 +1,8 @@
 //! Finding records by time.
 //!
-//! The time index gives a batch to start at, headers lead to the right batch, and that batch is decompressed to find
-//! the record. Timestamps need not rise from record to record: the result is the first record, in offset order, that is
-//! not older than the requested time.
+//! The time index gives a batch to start at, headers lead to the right batch, and that batch is
+//! decompressed to find the record. Timestamps need not rise from record to record: the result is
+//! the first record, in offset order, that is not older than the requested time.
 
 use std::io;
 use std::ops::{ControlFlow, Range};
@@ -27,7 +27,8 @@ pub struct TimedOffset {
 }
 
 impl LogReader {
-    /// The first record or marker among `offsets` with a timestamp of `time` or later, if any. May block on the disk.
+    /// The first record or marker among `offsets` with a timestamp of `time` or later, if any. May
+    /// block on the disk.
     pub fn offset_at_time(
         &self,
         time: TimestampMs,
@@ -36,8 +37,9 @@ impl LogReader {
         self.first_at_time(time, offsets, &|_, _| Ok(true))
     }
 
-    /// Like [`Self::offset_at_time`], but only among the records that a consumer with this isolation gets. A marker has the
-    /// time of its commit, which may be far later than the times of the records after it.
+    /// Like [`Self::offset_at_time`], but only among the records that a consumer with this
+    /// isolation gets. A marker has the time of its commit, which may be far later than the times
+    /// of the records after it.
     pub fn record_at_time(
         &self,
         time: TimestampMs,
@@ -108,7 +110,8 @@ impl LogReader {
         answer
     }
 
-    /// The record with the largest timestamp among `offsets`, or the first of several. May block on the disk.
+    /// The record with the largest timestamp among `offsets`, or the first of several. May block on
+    /// the disk.
     pub fn max_timestamp(&self, offsets: Range<Offset>) -> Result<Option<TimedOffset>, ReadError> {
         let (log_start, log_end) = (offsets.start.max(self.local_start()), self.log_end());
         let below = offsets.end.min(log_end);
@@ -119,8 +122,8 @@ impl LogReader {
         let Some(newest) = held.clone().map(|segment| segment.newest()).max() else {
             return Ok(None);
         };
-        // The largest timestamp may belong to a record at or above `below` or below the log start. Then all batches are
-        // searched.
+        // The largest timestamp may belong to a record at or above `below` or below the log start.
+        // Then all batches are searched.
         let place = held.clone().position(|segment| segment.newest() == newest).unwrap_or(0);
         let from = segments.get(first + place).map_or(log_start, |segment| segment.base_offset());
         let best = self.largest_from(from.max(log_start), log_start, below)?;
@@ -145,7 +148,8 @@ impl LogReader {
             if !above(header.max_timestamp) {
                 return ControlFlow::Continue(());
             }
-            // If the batch reaches out of the range, its largest timestamp may belong to a record outside.
+            // If the batch reaches out of the range, its largest timestamp may belong to a record
+            // outside.
             match largest_record(segment, found, log_start, below) {
                 Ok(Some(record)) if above(record.timestamp) => best = Some(record),
                 Ok(_) => {}
@@ -169,8 +173,8 @@ fn complete_times(segment: &Segment) -> Result<(), ReadError> {
         .map_err(|error| ReadError::io("read the times of", &segment.log_path(), error))
 }
 
-/// An offset such that all earlier records of the segment are older than `time`. The index entry is used only if it
-/// matches its batch.
+/// An offset such that all earlier records of the segment are older than `time`. The index entry is
+/// used only if it matches its batch.
 fn time_floor(segment: &Segment, time: TimestampMs, end_offset: Offset) -> io::Result<Offset> {
     let older = segment.last_time_where(|entry| entry.timestamp < time);
     let Some(entry) = older else { return Ok(segment.base_offset()) };
@@ -229,8 +233,8 @@ fn largest_record(
     })
 }
 
-/// Reads a whole batch with `read_at`. Accessing the map here could block in a page fault or raise SIGBUS on an I/O
-/// error.
+/// Reads a whole batch with `read_at`. Accessing the map here could block in a page fault or raise
+/// SIGBUS on an I/O error.
 fn load(segment: &Segment, found: &LocatedBatch) -> Result<Batch, ReadError> {
     let read = || {
         let bytes = usize::try_from(total_bytes(&found.header)).map_err(io::Error::other)?;

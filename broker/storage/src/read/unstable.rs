@@ -6,9 +6,9 @@
 //!           ^ last stable ^ high watermark
 //! ```
 //!
-//! A transaction holds until its marker is committed, because a truncation could replace the marker by one with the other
-//! outcome. The writer publishes each change before the log end, so a reader that knows a high watermark finds every
-//! transaction that begins below it.
+//! A transaction holds until its marker is committed, because a truncation could replace the marker
+//! by one with the other outcome. The writer publishes each change before the log end, so a reader
+//! that knows a high watermark finds every transaction that begins below it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
@@ -20,7 +20,8 @@ use thalweg_protocol::Offset;
 
 use crate::producer::OpenTransaction;
 
-/// The most uncommitted markers that are kept apart. Further ones extend the last entry, which then holds for longer.
+/// The most uncommitted markers that are kept apart. Further ones extend the last entry, which then
+/// holds for longer.
 const ENDED_MAX: usize = 4096;
 
 #[derive(Debug, Default)]
@@ -74,7 +75,8 @@ impl Unstable {
         let open = open.map(|transaction| (transaction.first_offset, transaction)).collect();
         self.change(|all| {
             all.open = open;
-            // An entry whose marker is gone stays, because it also stands for the transactions within its own.
+            // An entry whose marker is gone stays, because it also stands for the transactions
+            // within its own.
             all.ended.retain(|ended| ended.first_offset < log_end);
             for ended in &mut all.ended {
                 ended.marker_offset = ended.marker_offset.min(log_end.plus(-1));
@@ -82,8 +84,8 @@ impl Unstable {
         });
     }
 
-    /// The first offset of the oldest transaction that is open or whose marker is not below `high_watermark`. Forgets the
-    /// other markers.
+    /// The first offset of the oldest transaction that is open or whose marker is not below
+    /// `high_watermark`. Forgets the other markers.
     pub(crate) fn first_offset(&self, high_watermark: Offset) -> Option<Offset> {
         if !self.has_any.load(Ordering::Acquire) {
             return None;

@@ -50,7 +50,8 @@ impl<'a> BatchChecks<'a> {
         Ok(has_right_epoch(header, self.epochs) && self.listed.admits(header)?)
     }
 
-    /// Verifies whole batches that begin with `first`, which a walk has found. Returns the first damaged one.
+    /// Verifies whole batches that begin with `first`, which a walk has found. Returns the first
+    /// damaged one.
     pub(super) fn first_damage(
         &mut self,
         batches: &[u8],
@@ -78,7 +79,8 @@ impl<'a> BatchChecks<'a> {
         Ok(next)
     }
 
-    /// Like [`first_damage`](Self::first_damage), but reads the batches from the file, up to the byte `end`.
+    /// Like [`first_damage`](Self::first_damage), but reads the batches from the file, up to the
+    /// byte `end`.
     pub(super) fn first_damage_in_file(
         &mut self,
         first: &LocatedBatch,

@@ -9,8 +9,9 @@ use thalweg_protocol::Offset;
 use crate::index::ChecksumReader;
 use crate::segment::{Damage, LocatedBatch, Lookup, Segment, Segments, WalkStep};
 
-/// Calls `visitor` with every batch that ends at or above `from` and begins below `log_end`, in order, until it returns
-/// `Break`. Damaged ranges are skipped, also those that the visitor records. A foreign batch is recorded as damaged.
+/// Calls `visitor` with every batch that ends at or above `from` and begins below `log_end`, in
+/// order, until it returns `Break`. Damaged ranges are skipped, also those that the visitor
+/// records. A foreign batch is recorded as damaged.
 pub(crate) fn visit(
     segments: &Segments,
     from: Offset,

@@ -6,10 +6,11 @@
 //!                                ^ recovery point  ^ good, but after a gap: pages reach a disk in any order
 //! ```
 //!
-//! Owns the decision at each step of the walk over a log that is opened. Touches no file: `recover.rs` reads and
-//! writes. Synced data is never truncated: below the recovery point, and everywhere after a clean stop, damage is
-//! corruption and becomes a bad range. Above it, damage is the torn tail of a crash. Records that the journal had
-//! synced count as below the recovery point here.
+//! Owns the decision at each step of the walk over a log that is opened. Touches no file:
+//! `recover.rs` reads and writes. Synced data is never truncated: below the recovery point, and
+//! everywhere after a clean stop, damage is corruption and becomes a bad range. Above it, damage is
+//! the torn tail of a crash. Records that the journal had synced count as below the recovery point
+//! here.
 
 use thalweg_foundation::defects::{Defect, planted};
 
@@ -35,7 +36,8 @@ pub(crate) enum Region {
 pub(crate) enum Seen {
     /// A batch that continues the log; above the recovery point also with a valid checksum.
     Batch,
-    /// The end of the segment, or batches that are outdated because the next segment has their offsets.
+    /// The end of the segment, or batches that are outdated because the next segment has their
+    /// offsets.
     End,
     /// Anything else.
     Bad,
@@ -82,12 +84,13 @@ pub(crate) enum Decision {
     QuarantineToGood,
     /// Corruption: quarantine up to the next segment.
     QuarantineToNextSegment,
-    /// Corruption: quarantine up to the recovery point and begin a new segment there, so that no offset is assigned
-    /// twice.
+    /// Corruption: quarantine up to the recovery point and begin a new segment there, so that no
+    /// offset is assigned twice.
     ResumeAtRecoveryPoint,
     /// The torn tail of a crash: copy it aside and truncate.
     TruncateTail,
-    /// Like `TruncateTail`, but good batches are among the truncated ones: the replica may have lost a suffix.
+    /// Like `TruncateTail`, but good batches are among the truncated ones: the replica may have
+    /// lost a suffix.
     TruncateTailAndMark,
 }
 
@@ -127,7 +130,8 @@ const ROWS: &[Row] = rows! {
     Clean    Above End   _       Later   => QuarantineToNextSegment;
     Crash    Above End   Nothing Later   => TruncateTail;
     Crash    Above End   Good    Later   => TruncateTailAndMark;
-    // Batches at or above the next segment's base offset were truncated earlier; the next segment is valid.
+    // Batches at or above the next segment's base offset were truncated earlier; the next segment
+    // is valid.
     _        _     Bad   _       Follows => NextSegment;
     _        Below Bad   Good    Missing => QuarantineToGood;
     _        Below Bad   Good    Later   => QuarantineToGood;

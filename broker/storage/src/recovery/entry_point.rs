@@ -1,7 +1,8 @@
 //! Finds the batch at which recovery starts in a segment: as late as the indexes allow.
 //!
-//! Owns the validation of index files when a log is opened. An offset entry is valid if it matches its batch. A time
-//! entry is checked, too, because later decisions rely on its timestamp being the largest so far.
+//! Owns the validation of index files when a log is opened. An offset entry is valid if it matches
+//! its batch. A time entry is checked, too, because later decisions rely on its timestamp being the
+//! largest so far.
 
 use std::io;
 
@@ -14,8 +15,8 @@ use crate::segment::{LocatedBatch, Segment, Walk, WalkStep, is_intact};
 /// Segments up to this size may have no index files yet.
 const UNINDEXED_MAX: u64 = 2 * 1024 * 1024;
 
-/// The walk may begin up to this many bytes before the last offset entry, in order to see every batch after the last
-/// time entry.
+/// The walk may begin up to this many bytes before the last offset entry, in order to see every
+/// batch after the last time entry.
 const TIMES_BEHIND_MAX: u64 = 1024 * 1024;
 
 /// The start of the walk in a segment.
@@ -26,8 +27,8 @@ pub(crate) struct WalkStart<'a> {
     pub(crate) rebuilds: bool,
 }
 
-/// Loads the valid part of the indexes and begins a walk at the last indexed batch below `known`, or else at the start.
-/// The indexes are truncated to where the walk begins.
+/// Loads the valid part of the indexes and begins a walk at the last indexed batch below `known`,
+/// or else at the start. The indexes are truncated to where the walk begins.
 pub(crate) fn start_walk<'a>(
     segment: &Segment,
     file: &'a dyn File,
@@ -62,10 +63,10 @@ fn load_indexes(segment: &Segment) -> bool {
     true
 }
 
-/// The batch of the last offset entry below `known`; `None` if the entry does not match it. If the last time entry is
-/// near, returns the batch before that one instead, so that the walk sees all batches after it and the largest
-/// timestamp is known. Otherwise the time index is completed on the first lookup by time. Also returns the time of the
-/// last time entry, if that entry is valid.
+/// The batch of the last offset entry below `known`; `None` if the entry does not match it. If the
+/// last time entry is near, returns the batch before that one instead, so that the walk sees all
+/// batches after it and the largest timestamp is known. Otherwise the time index is completed on
+/// the first lookup by time. Also returns the time of the last time entry, if that entry is valid.
 fn entry_point(
     segment: &Segment,
     file: &dyn File,
@@ -120,8 +121,9 @@ fn before_last_time(
     Ok(matches.then_some((first, newest.timestamp)))
 }
 
-/// Truncates the indexes to the entries below the batch at which the walk begins, including its own offset entry, which
-/// was validated. The walk adds the rest. A time entry above `newest`, the validated time, is damaged.
+/// Truncates the indexes to the entries below the batch at which the walk begins, including its own
+/// offset entry, which was validated. The walk adds the rest. A time entry above `newest`, the
+/// validated time, is damaged.
 fn truncate_indexes(segment: &Segment, first: &LocatedBatch, newest: TimestampMs) {
     let relative = segment.relative(first.header.base_offset).unwrap_or(0);
     segment

@@ -221,8 +221,8 @@ impl LogReader {
         Ok(false)
     }
 
-    /// The batches from `first` on that contradict the file, if damage follows them within one sector. They are then
-    /// from another log, and are no witnesses against the file.
+    /// The batches from `first` on that contradict the file, if damage follows them within one
+    /// sector. They are then from another log, and are no witnesses against the file.
     fn run_before_damage(&self, first: BatchHeader) -> Result<Option<Vec<BatchHeader>>, ReadError> {
         let mut run = vec![first];
         let mut last = first;

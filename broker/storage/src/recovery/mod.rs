@@ -1,4 +1,5 @@
-//! Opening a log. The table in `decision.rs` decides what a restart keeps; the other files carry it out.
+//! Opening a log. The table in `decision.rs` decides what a restart keeps; the other files carry it
+//! out.
 
 mod checkpointed_state;
 mod decision;

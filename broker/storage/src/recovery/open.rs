@@ -1,7 +1,8 @@
 //! Creating a log, and opening an existing one.
 //!
-//! Owns the order of steps: check the folder's identity, remove leftovers, recover the segments (see `recover.rs`
-//! and `start.rs`), then epochs and producers. A missing folder is an error and never created again.
+//! Owns the order of steps: check the folder's identity, remove leftovers, recover the segments
+//! (see `recover.rs` and `start.rs`), then epochs and producers. A missing folder is an error and
+//! never created again.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -52,8 +53,8 @@ impl Log {
         Ok(Self::open_from_state(dir, partition, options, &checkpointed, now)?.0)
     }
 
-    /// Opens an existing log, according to its directory's checkpoints. After a crash this truncates a torn tail, and
-    /// rewrites and syncs what it keeps above the recovery point.
+    /// Opens an existing log, according to its directory's checkpoints. After a crash this
+    /// truncates a torn tail, and rewrites and syncs what it keeps above the recovery point.
     pub fn open(
         dir: &Arc<LogDir>,
         partition: TopicPartition,
@@ -76,7 +77,8 @@ impl Log {
         (self, RecoveryReport { is_complete, ..report })
     }
 
-    /// Like [`open`](Self::open), but with the state that the caller passes instead of the checkpoints.
+    /// Like [`open`](Self::open), but with the state that the caller passes instead of the
+    /// checkpoints.
     pub fn open_from_state(
         dir: &Arc<LogDir>,
         partition: TopicPartition,
@@ -164,7 +166,8 @@ impl Opening {
         let mut inventory = Inventory::take(&partition_dir).map_err(failed)?;
         let found = inventory.data_files(&partition_dir)?;
         if found.is_empty() {
-            // No release deletes the last segment of a log, so a gap cannot be an unfinished deletion.
+            // No release deletes the last segment of a log, so a gap cannot be an unfinished
+            // deletion.
             inventory.start.ensure_mark(&partition_dir, checkpointed.log_start).map_err(failed)?;
         }
         let start = inventory.start;
@@ -317,7 +320,8 @@ fn recover(
         first.sync_by(syncs)?;
         segments.push(Arc::new(first));
     }
-    // After the loss of the newest files, appends may continue within the offsets of a marked segment.
+    // After the loss of the newest files, appends may continue within the offsets of a marked
+    // segment.
     let active_base = segments.last().map_or(log_end, |active| active.base_offset());
     if inventory.marked_end > Some(active_base) {
         partition_dir.withdraw_rewrite_marks(active_base..Offset::new(i64::MAX))?;
@@ -328,8 +332,8 @@ fn recover(
     if syncs_folder {
         syncs.run_or_defer(|| partition_dir.fs.sync_folder(&partition_dir.path))?;
     }
-    // The recovery point covers the names of segments that begin below it. A segment that begins at the recovery point
-    // is empty, so its name can wait for its first sync.
+    // The recovery point covers the names of segments that begin below it. A segment that begins at
+    // the recovery point is empty, so its name can wait for its first sync.
     let begins_above =
         segments.last().is_some_and(|it| it.base_offset() >= checkpointed.recovery_point);
     let names_synced = checkpointed.clean || syncs_folder || !begins_above;
@@ -344,7 +348,8 @@ fn recover(
     let mut epochs = stored.continued_by(&tail_epochs, log_end);
     epochs.trim_below(log_start);
     if start.reset.is_some() && log_start == log_end {
-        // The reset may have removed the last batches before the earlier ones, whose epoch is then not the last.
+        // The reset may have removed the last batches before the earlier ones, whose epoch is then
+        // not the last.
         epochs = EpochTable::new();
     }
     Ok(Recovered { segments, log_start, log_end, epochs, suspects, names_synced, report })
@@ -361,8 +366,8 @@ fn note_last_appends(
         appends.map(|known| (known.base_offset, known.last_append)).collect();
     for segment in segments {
         let base = segment.base_offset();
-        // If the time is unknown, or a crash may have prevented its update, assume a recent append: records are then
-        // kept longer, never shorter.
+        // If the time is unknown, or a crash may have prevented its update, assume a recent append:
+        // records are then kept longer, never shorter.
         let grew_since = !checkpointed.clean && newest == Some(base);
         let known = times.get(&base).copied().unwrap_or(now);
         let last_append = if grew_since { known.max(now) } else { known };

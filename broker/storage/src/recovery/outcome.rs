@@ -1,4 +1,5 @@
-//! Carries out the decision for the position at which a segment stopped: truncate, keep or continue after damage.
+//! Carries out the decision for the position at which a segment stopped: truncate, keep or continue
+//! after damage.
 
 use std::io;
 use std::ops::Range;
@@ -27,8 +28,8 @@ impl Recovery<'_> {
         match decision {
             Decision::NextSegment => {
                 if at.bytes > position {
-                    // Left by a truncation that kept the bytes for its readers. They must not reappear once the next
-                    // segment, which hides them, is gone.
+                    // Left by a truncation that kept the bytes for its readers. They must not
+                    // reappear once the next segment, which hides them, is gone.
                     at.file.set_length(position)?;
                     at.file.sync()?;
                 }
@@ -57,8 +58,8 @@ impl Recovery<'_> {
             }
             Decision::Finish | Decision::Keep | Decision::QuarantineToGood => {
                 if self.stop == Stop::Crash {
-                    // Reserved blocks survive a crash, and thousands of logs may never be written again. If this fails,
-                    // the blocks are released when the segment is closed.
+                    // Reserved blocks survive a crash, and thousands of logs may never be written
+                    // again. If this fails, the blocks are released when the segment is closed.
                     drop(at.file.set_length(at.bytes));
                 }
             }
@@ -85,8 +86,8 @@ impl Recovery<'_> {
         Ok(ended)
     }
 
-    /// Adds the kept batches above the recovery point to the checksum list, which is a witness of how far the log was
-    /// synced, too. So after a deferred sync they stay in memory.
+    /// Adds the kept batches above the recovery point to the checksum list, which is a witness of
+    /// how far the log was synced, too. So after a deferred sync they stay in memory.
     fn resume_checksums(
         &mut self,
         segment: &Segment,
@@ -103,7 +104,8 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    /// Truncates `range` from the segment at `file_index` after copying it, and sets all later segments aside.
+    /// Truncates `range` from the segment at `file_index` after copying it, and sets all later
+    /// segments aside.
     fn truncate_tail(
         &mut self,
         file_index: usize,

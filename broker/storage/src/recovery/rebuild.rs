@@ -17,13 +17,14 @@ use crate::segment::{AbortedIndex, Segments};
 use crate::state::{CompactionProgress, FileKind};
 
 impl Log {
-    /// Loads the newest snapshot at or below the log end and adds the batches after it. Also restores the aborted index of
-    /// the active segment. The caller publishes the producers.
+    /// Loads the newest snapshot at or below the log end and adds the batches after it. Also
+    /// restores the aborted index of the active segment. The caller publishes the producers.
     pub(crate) fn load_producers(&mut self, now: TimestampMs) -> io::Result<()> {
         let log_end = self.log_end();
         let segments = self.shared.segments.load_full();
         let (from, mut producers) = self.load_snapshot(&segments)?;
-        // Includes records below the log start that still exist, because their producers may continue.
+        // Includes records below the log start that still exist, because their producers may
+        // continue.
         let first = segments.as_slice().first().map(|segment| segment.base_offset());
         // Without a snapshot, all batches restore all producers.
         let is_whole = from.is_none()
@@ -34,7 +35,8 @@ impl Log {
         let lost = || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
         producers.raise_discarded_end(known.or_else(|| Some(lost())));
         let from = from.or(first).unwrap_or_else(|| self.local_start());
-        // An older snapshot has forgotten its open transactions, so this replay would miss their aborts.
+        // An older snapshot has forgotten its open transactions, so this replay would miss their
+        // aborts.
         let is_outdated = from < self.shared.compaction_progress().removed_tombstones_end
             && producers.first_aborted().is_some();
         let indexed_end = if is_outdated { log_end } else { from };
@@ -61,8 +63,9 @@ impl Log {
 
     /// The newest snapshot at or below the log end, and its offset.
     ///
-    /// Damaged snapshots are deleted durably, and so are snapshots and aborted indexes that reach above the end: if one
-    /// reappeared after the log has grown past it again, it would contain truncated batches.
+    /// Damaged snapshots are deleted durably, and so are snapshots and aborted indexes that reach
+    /// above the end: if one reappeared after the log has grown past it again, it would contain
+    /// truncated batches.
     fn load_snapshot(&self, segments: &Segments) -> io::Result<(Option<Offset>, ProducerTable)> {
         let (log_end, active) = (self.log_end(), &self.active.segment);
         let partition_dir = &self.shared.partition_dir;
@@ -99,7 +102,8 @@ impl Log {
         Ok(found.unwrap_or_default())
     }
 
-    /// The aborted index of the active segment below `end`. The snapshot `producers` tells whether it can have entries.
+    /// The aborted index of the active segment below `end`. The snapshot `producers` tells whether
+    /// it can have entries.
     fn active_aborts_below(
         &self,
         end: Offset,
@@ -119,8 +123,9 @@ impl Log {
         Ok(index)
     }
 
-    /// Lets the abort markers that may be uncommitted hold back the last stable offset, after a start or a repair. A
-    /// deposed leader may have aborted a transaction that then commits. Commit markers need not hold: they are final.
+    /// Lets the abort markers that may be uncommitted hold back the last stable offset, after a
+    /// start or a repair. A deposed leader may have aborted a transaction that then commits. Commit
+    /// markers need not hold: they are final.
     pub(super) fn hold_uncommitted_aborts(&self) -> io::Result<()> {
         let committed = self.shared.dir.high_watermark(self.partition()).unwrap_or(Offset::ZERO);
         let uncommitted = committed.max(self.local_start())..self.log_end();

@@ -1,9 +1,9 @@
 //! Recovery of the segments: walks them, and keeps, quarantines or truncates.
 //!
-//! The walk begins at the recovery point, which the index locates, so its length does not depend on the size of the
-//! log. In older segments it checks only the last batches. What it keeps above the recovery point after a crash is
-//! rewritten byte for byte and synced, because a sync that failed before the crash can leave pages that look clean but
-//! are not on the disk.
+//! The walk begins at the recovery point, which the index locates, so its length does not depend on
+//! the size of the log. In older segments it checks only the last batches. What it keeps above the
+//! recovery point after a crash is rewritten byte for byte and synced, because a sync that failed
+//! before the crash can leave pages that look clean but are not on the disk.
 
 use std::io;
 use std::sync::Arc;
@@ -28,14 +28,16 @@ pub struct RecoveryReport {
     /// Batches above the recovery point that were checked and kept.
     pub kept_batches: u64,
     pub kept_bytes: u64,
-    /// Bytes truncated after the last good batch. A copy is kept in the log's folder as `<offset>.cut`.
+    /// Bytes truncated after the last good batch. A copy is kept in the log's folder as
+    /// `<offset>.cut`.
     pub truncated_bytes: u64,
     /// Truncated bytes that were not copied, because the disk was full.
     pub uncopied_bytes: u64,
     /// Good batches were among the truncated bytes, so the replica may have lost a suffix.
     pub may_have_lost_suffix: bool,
-    /// No appended record can be missing at the end, because the last stop was clean or a kill that left the page cache
-    /// intact. Otherwise unsynced records may be lost without a trace. Set only by [`Log::open`](crate::Log::open).
+    /// No appended record can be missing at the end, because the last stop was clean or a kill that
+    /// left the page cache intact. Otherwise unsynced records may be lost without a trace. Set only
+    /// by [`Log::open`](crate::Log::open).
     pub is_complete: bool,
     /// Ranges that are damaged although they had been synced. Their bytes were kept.
     pub bad_ranges: Vec<BadRange>,
@@ -147,7 +149,8 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    /// Nothing below this offset is truncated, because it was synced or deleted, and clients have seen its offsets.
+    /// Nothing below this offset is truncated, because it was synced or deleted, and clients have
+    /// seen its offsets.
     pub(super) fn point(&self) -> Offset {
         self.synced_end.max(self.log_start)
     }
@@ -188,7 +191,8 @@ impl<'a> Recovery<'a> {
         self.carry_out(file_index, progress, decision, syncs)
     }
 
-    /// Walks to the first position where the segment does not continue, and decides what to do there.
+    /// Walks to the first position where the segment does not continue, and decides what to do
+    /// there.
     fn walk_segment(&mut self, file_index: usize, at: &mut Progress<'_>) -> io::Result<Stopped> {
         loop {
             let Some(damage) = self.next_damage(at)? else { continue };
@@ -305,8 +309,8 @@ impl<'a> Recovery<'a> {
         bad: bool,
         good_here: Option<Offset>,
     ) -> io::Result<Case> {
-        // Damage that begins in deleted records may reach above the log start. The records hidden there were never
-        // synced, unless the recovery point is above the log start, too.
+        // Damage that begins in deleted records may reach above the log start. The records hidden
+        // there were never synced, unless the recovery point is above the log start, too.
         let hides = good_here.or(at.next).is_some_and(|goes_on| goes_on > self.log_start);
         let below =
             expected.max(self.log_start) < self.synced_end || (expected < self.log_start && !hides);

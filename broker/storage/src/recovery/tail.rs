@@ -1,4 +1,5 @@
-//! The bytes above the recovery point: rewrite those that are kept, and copy aside those that are truncated.
+//! The bytes above the recovery point: rewrite those that are kept, and copy aside those that are
+//! truncated.
 
 use std::io;
 use std::ops::Range;
@@ -13,14 +14,15 @@ use crate::state::{FileKind, FileName, outdated_segments};
 /// The size of one copy.
 const PIECE_BYTES: u64 = 1024 * 1024;
 
-/// Rewrites the kept tail and syncs it, because after a failed sync its pages may look clean without being on the disk.
+/// Rewrites the kept tail and syncs it, because after a failed sync its pages may look clean
+/// without being on the disk.
 pub(crate) fn rewrite(file: &dyn File, from: u64, end: u64, syncs: &Syncs) -> io::Result<()> {
     in_pieces(file, from..end, |position, piece| file.write_at(position, &[piece]))?;
     syncs.run_or_defer(|| file.sync())
 }
 
-/// Copies the bytes that are about to be truncated to `<offset>.cut`. Returns false if the disk is full: opening the
-/// log matters more than the copy of a torn tail.
+/// Copies the bytes that are about to be truncated to `<offset>.cut`. Returns false if the disk is
+/// full: opening the log matters more than the copy of a torn tail.
 pub(crate) fn copy_aside(
     partition_dir: &PartitionDir,
     file: &dyn File,
@@ -46,7 +48,8 @@ pub(crate) fn copy_aside(
     }
 }
 
-/// The number of `.cut` files kept in a partition's folder. Those of the latest recovery are always kept.
+/// The number of `.cut` files kept in a partition's folder. Those of the latest recovery are always
+/// kept.
 const TAILS_KEPT: usize = 4;
 
 /// Deletes the oldest `.cut` files. Those named by `latest` are kept.

@@ -1,8 +1,8 @@
 //! Builds the next run of a key index from the batches.
 //!
-//! A run ends before damage, and the next run begins after it, so that searches scan the range and report it. The damage is
-//! not recorded: that is left to reads and the scrub. Like the scrub, this never maps the segment, and removes from the page
-//! cache what it has loaded.
+//! A run ends before damage, and the next run begins after it, so that searches scan the range and
+//! report it. The damage is not recorded: that is left to reads and the scrub. Like the scrub, this
+//! never maps the segment, and removes from the page cache what it has loaded.
 
 use std::io;
 
@@ -15,7 +15,8 @@ use crate::index::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
 use crate::read::BatchChecks;
 use crate::segment::{Damage, KeyProgress, LocatedBatch, Walk, WalkStep, next_good};
 
-/// A run of highly compressed batches ends once their records have this many times the size of a run.
+/// A run of highly compressed batches ends once their records have this many times the size of a
+/// run.
 const UNCOMPRESSED_FACTOR_MAX: u64 = 8;
 
 /// A run ends after the batch with which it reaches this number of entries.
@@ -48,7 +49,8 @@ impl Keys {
     }
 }
 
-/// Appends a run for about `run_bytes` of the segment, or skips damage. Returns the number of bytes read.
+/// Appends a run for about `run_bytes` of the segment, or skips damage. Returns the number of bytes
+/// read.
 pub(super) fn append_run(
     target: &Target<'_>,
     progress: &mut KeyProgress,
@@ -97,8 +99,8 @@ struct Collector<'a> {
 }
 
 impl Collector<'_> {
-    /// Collects keys until the run is full or reaches damage, and moves `progress` past their batches or past the damage.
-    /// Returns the last batch of the run.
+    /// Collects keys until the run is full or reaches damage, and moves `progress` past their
+    /// batches or past the damage. Returns the last batch of the run.
     fn collect(
         &mut self,
         progress: &mut KeyProgress,

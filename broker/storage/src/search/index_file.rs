@@ -1,6 +1,8 @@
-//! Reads the key index of a segment: its runs, whether they match the segment, and the batches that may have a key.
+//! Reads the key index of a segment: its runs, whether they match the segment, and the batches that
+//! may have a key.
 //!
-//! Takes no lock, so the file may belong to an earlier or later segment of the same name, or grow meanwhile.
+//! Takes no lock, so the file may belong to an earlier or later segment of the same name, or grow
+//! meanwhile.
 
 use std::cell::Cell;
 use std::io;
@@ -37,7 +39,8 @@ pub(super) struct IndexFile<'a> {
     segment: &'a Segment,
     pub(super) file: Arc<dyn File>,
     pub(super) length: u64,
-    /// The runs up to the first header that is damaged or out of order. They are not compared with the segment yet.
+    /// The runs up to the first header that is damaged or out of order. They are not compared with
+    /// the segment yet.
     pub(super) runs: Vec<LocatedRun>,
     bytes_read: Cell<u64>,
 }
@@ -97,7 +100,8 @@ impl<'a> IndexFile<'a> {
         (run.ends_with(position, &last.header) && last.end() <= visible).then_some(last)
     }
 
-    /// The base offsets of the run's batches that may have `key`, rising; `None` if the run is stale or damaged.
+    /// The base offsets of the run's batches that may have `key`, rising; `None` if the run is
+    /// stale or damaged.
     pub(super) fn candidates(&self, located: &LocatedRun, key: &[u8]) -> Option<Vec<Offset>> {
         let LocatedRun { position, run } = *located;
         let mut is_stale = self.last_batch(&run).is_none();

@@ -1,4 +1,5 @@
-//! Chooses the next step of indexing a log. The choice needs no file, so an idle log costs nearly nothing.
+//! Chooses the next step of indexing a log. The choice needs no file, so an idle log costs nearly
+//! nothing.
 //!
 //! | state of a segment | step |
 //! |---|---|
@@ -22,20 +23,23 @@ use crate::index::KEY_INDEX_SUFFIX;
 use crate::read::LogReader;
 use crate::segment::{KeyProgress, MergeProgress};
 
-/// An index with this number of runs gets no more short runs for a quiet segment, because a lookup reads from every run.
+/// An index with this number of runs gets no more short runs for a quiet segment, because a lookup
+/// reads from every run.
 const QUIET_RUNS_MAX: usize = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KeyIndexOptions {
-    /// The bytes of a segment that one step reads, and that an active segment must have gained since its last run.
+    /// The bytes of a segment that one step reads, and that an active segment must have gained
+    /// since its last run.
     pub run_bytes: u64,
     /// Smaller segments get no index, because a scan is as fast.
     pub segment_bytes_min: u64,
     /// Runs are merged up to this number of entries. A merge needs 24 bytes of memory for each.
     pub merged_entries_max: u32,
-    /// An active segment without an append after this time is quiet, and needs only `segment_bytes_min` for a run. Otherwise
-    /// every search of a resting topic would scan the end of each partition.
+    /// An active segment without an append after this time is quiet, and needs only
+    /// `segment_bytes_min` for a run. Otherwise every search of a resting topic would scan the end
+    /// of each partition.
     pub quiet_since: Option<TimestampMs>,
 }
 
@@ -69,8 +73,9 @@ enum Work {
 }
 
 impl LogReader {
-    /// Takes one step of indexing the committed and synced records, in the newest segment that needs a step. Blocks on the
-    /// disk; run one step of a log at a time. After an error, the other segments come first.
+    /// Takes one step of indexing the committed and synced records, in the newest segment that
+    /// needs a step. Blocks on the disk; run one step of a log at a time. After an error, the other
+    /// segments come first.
     pub fn index_keys(
         &self,
         high_watermark: Offset,

@@ -34,7 +34,8 @@ pub(super) fn merge_runs(
     let (first, last) = group.first().zip(group.last()).ok_or(io::ErrorKind::UnexpectedEof)?;
     let mut entries = Vec::with_capacity(group.iter().map(|it| it.run.entries as usize).sum());
     for located in group {
-        // The merged run is compared with the segment only by its last batch, so each part has to match now.
+        // The merged run is compared with the segment only by its last batch, so each part has to
+        // match now.
         let part = index.last_batch(&located.run).and_then(|_| index.entries(located));
         let Some(part) = part else {
             segment.key_progress().distrust(located.position);
@@ -57,7 +58,8 @@ pub(super) fn merge_runs(
     Ok(index.take_bytes_read())
 }
 
-/// The first run, and the following runs that continue it without a gap, as long as their entries fit.
+/// The first run, and the following runs that continue it without a gap, as long as their entries
+/// fit.
 fn first_group(runs: &[LocatedRun], entries_max: u32) -> &[LocatedRun] {
     let mut entries = runs.first().map_or(0, |first| u64::from(first.run.entries));
     let joining = runs.iter().zip(runs.iter().skip(1)).take_while(|(before, next)| {

@@ -6,14 +6,16 @@
 //!                    ^ scanned                               ^ scanned
 //! ```
 //!
-//! Owns the `.keys` files. The index only names batches that may have a key. All records come from ordinary reads, which
-//! verify them and know the aborted transactions. Never changes a segment, and never takes the writer's lock.
+//! Owns the `.keys` files. The index only names batches that may have a key. All records come from
+//! ordinary reads, which verify them and know the aborted transactions. Never changes a segment,
+//! and never takes the writer's lock.
 //!
-//! Invariant: a search skips a batch only if a run that matches the segment covers the batch, and an intact bucket lacks
-//! the key. So a late, stale or damaged index costs time, but changes no result.
+//! Invariant: a search skips a batch only if a run that matches the segment covers the batch, and
+//! an intact bucket lacks the key. So a late, stale or damaged index costs time, but changes no
+//! result.
 //!
-//! `searcher.rs` searches, and `index_file.rs` looks up keys. `indexer.rs` chooses the next step of indexing, which
-//! `collect.rs` and `merge.rs` carry out. `index/keys.rs` has the format.
+//! `searcher.rs` searches, and `index_file.rs` looks up keys. `indexer.rs` chooses the next step of
+//! indexing, which `collect.rs` and `merge.rs` carry out. `index/keys.rs` has the format.
 
 mod collect;
 mod index_file;

@@ -9,7 +9,8 @@ use thalweg_protocol::filter::RecordFilter;
 use crate::read::Read;
 use crate::segment::BadRange;
 
-/// A part of the store's records. It reaches from its offset up to the offsets that were searched before.
+/// A part of the store's records. It reaches from its offset up to the offsets that were searched
+/// before.
 #[derive(Clone, Debug)]
 pub enum RemotePiece {
     Batches(Offset, Read),
@@ -24,7 +25,8 @@ pub struct SearchRequest<'a> {
     pub filter: &'a RecordFilter,
     pub high_watermark: Offset,
     pub offsets: Range<Offset>,
-    /// Whether the search ends at the last stable offset, and hides the records of aborted transactions.
+    /// Whether the search ends at the last stable offset, and hides the records of aborted
+    /// transactions.
     pub is_read_committed: bool,
     /// The search stops at this number of hits; 0 counts as 1.
     pub hits_max: usize,
@@ -32,10 +34,11 @@ pub struct SearchRequest<'a> {
     pub hit_bytes_max: usize,
     /// The search stops after the read that reaches this size.
     pub read_bytes_max: u64,
-    /// The log start of a tiered partition. The offsets from there to the local start remain to be searched, unless
-    /// `remote` has them.
+    /// The log start of a tiered partition. The offsets from there to the local start remain to be
+    /// searched, unless `remote` has them.
     pub remote_start: Option<Offset>,
-    /// The records below the end of `offsets`, newest first, if that end is not above the local start.
+    /// The records below the end of `offsets`, newest first, if that end is not above the local
+    /// start.
     pub remote: &'a [RemotePiece],
 }
 
@@ -62,7 +65,8 @@ impl<'a> SearchRequest<'a> {
 pub struct SearchResult {
     /// The requested offsets, as far as they can be read.
     pub offsets: Range<Offset>,
-    /// The offsets from here on were searched; the lower offsets remain. Below the end of `offsets`, unless they are empty.
+    /// The offsets from here on were searched; the lower offsets remain. Below the end of
+    /// `offsets`, unless they are empty.
     pub resume: Offset,
     /// Every match from `resume` on, newest first. The records are copies, so they pin no segment.
     pub hits: Vec<Record>,

@@ -1,4 +1,5 @@
-//! One search: moves from the newest offset to the oldest, through the key index where it can, and by scanning elsewhere.
+//! One search: moves from the newest offset to the oldest, through the key index where it can, and
+//! by scanning elsewhere.
 
 use std::collections::VecDeque;
 
@@ -16,16 +17,17 @@ use crate::segment::{BadRange, Segment};
 /// The size at which a scan aims its reads. A read may be four times as large.
 const PIECE_BYTES: u64 = 512 * 1024;
 
-/// A read returns nothing if compaction has just replaced its segment. The next attempt finds the new segment.
+/// A read returns nothing if compaction has just replaced its segment. The next attempt finds the
+/// new segment.
 const READ_ATTEMPTS: usize = 3;
 
 impl LogReader {
-    /// Finds the records that match a filter, newest first, until a limit is reached or `goes_on` returns false. Always
-    /// makes progress above the local start, so a caller can repeat the search for the remaining offsets. Never returns
-    /// markers. Blocks on the disk.
+    /// Finds the records that match a filter, newest first, until a limit is reached or `goes_on`
+    /// returns false. Always makes progress above the local start, so a caller can repeat the
+    /// search for the remaining offsets. Never returns markers. Blocks on the disk.
     ///
-    /// Damage is part of the result. [`ReadError::OutOfRange`] means that the log has lost its end meanwhile, or that a
-    /// segment was replaced during each attempt to read it.
+    /// Damage is part of the result. [`ReadError::OutOfRange`] means that the log has lost its end
+    /// meanwhile, or that a segment was replaced during each attempt to read it.
     pub fn search(
         &self,
         request: &SearchRequest<'_>,
@@ -70,7 +72,8 @@ struct Searcher<'a> {
     result: SearchResult,
     hit_bytes: usize,
     is_stopped: bool,
-    /// The number of offsets for the next read of a scan. Reads only go forward, so a scan has to guess where to begin.
+    /// The number of offsets for the next read of a scan. Reads only go forward, so a scan has to
+    /// guess where to begin.
     span: i64,
     scratch: Scratch,
 }
@@ -124,7 +127,8 @@ impl Searcher<'_> {
         }
     }
 
-    /// `lowest`, or the log start if that is higher; `None` if the search has arrived there or has to stop.
+    /// `lowest`, or the log start if that is higher; `None` if the search has arrived there or has
+    /// to stop.
     fn floor(&self, lowest: Offset) -> Option<Offset> {
         let SearchResult { resume, bytes_read, ref offsets, .. } = self.result;
         let has_read_enough = bytes_read >= self.request.read_bytes_max && resume < offsets.end;
@@ -150,13 +154,15 @@ impl Searcher<'_> {
                 Some(candidates) => self.visit(candidates, floor)?,
                 None => segment.key_progress().distrust(located.position),
             }
-            // Count the lookup only now: a search that stopped before it used the bucket would read it in vain.
+            // Count the lookup only now: a search that stopped before it used the bucket would read
+            // it in vain.
             self.result.bytes_read += index.take_bytes_read();
         }
         self.scan(lowest)
     }
 
-    /// Searches down to `lowest`, but reads only the batches with the base offsets in `candidates`, which rise.
+    /// Searches down to `lowest`, but reads only the batches with the base offsets in `candidates`,
+    /// which rise.
     fn visit(&mut self, mut candidates: Vec<Offset>, lowest: Offset) -> Result<(), ReadError> {
         while let Some(floor) = self.floor(lowest) {
             candidates.truncate(candidates.partition_point(|it| *it < self.result.resume));
@@ -183,7 +189,8 @@ impl Searcher<'_> {
     /// Searches every batch down to `lowest`.
     fn scan(&mut self, lowest: Offset) -> Result<(), ReadError> {
         let piece_bytes = PIECE_BYTES.min(self.request.read_bytes_max);
-        // The end of the last read that has ended too early. Another read from below it would be in vain, too.
+        // The end of the last read that has ended too early. Another read from below it would be in
+        // vain, too.
         let mut short_end = lowest;
         while let Some(floor) = self.floor(lowest) {
             let resume = self.result.resume;
@@ -243,7 +250,8 @@ impl Searcher<'_> {
         Err(ReadError::OutOfRange { offset: from, log_start, log_end })
     }
 
-    /// Searches the records of `read` from `floor` on, newest first. `read` reaches up to the searched offsets.
+    /// Searches the records of `read` from `floor` on, newest first. `read` reaches up to the
+    /// searched offsets.
     fn examine(&mut self, read: &Read, floor: Offset) {
         let mut filter = AbortFilter::new(read.aborted().iter().copied());
         let batches = BatchReader::new(read.bytes().clone()).map_while(Result::ok);
@@ -262,7 +270,8 @@ impl Searcher<'_> {
         }
     }
 
-    /// Adds the matches of one batch from the offset `from` on. Returns the offset down to which it has got.
+    /// Adds the matches of one batch from the offset `from` on. Returns the offset down to which it
+    /// has got.
     fn collect_hits(&mut self, batch: &Batch, from: Offset) -> Result<Offset, BatchError> {
         let (request, wanted) = (self.request, from..self.result.resume);
         let room = request.hits_max.max(1) - self.result.hits.len();

@@ -1,8 +1,8 @@
 //! The segment that a step of the indexer works on, and the safe way to change its index files.
 //!
-//! Truncation, compaction and retention delete the index files of a segment, and may give its name to another segment. So
-//! the indexer uses names only while they are excluded. Writes to an open file need no lock: at worst they reach a deleted
-//! file.
+//! Truncation, compaction and retention delete the index files of a segment, and may give its name
+//! to another segment. So the indexer uses names only while they are excluded. Writes to an open
+//! file need no lock: at worst they reach a deleted file.
 
 use std::io;
 use std::sync::Arc;
@@ -40,9 +40,11 @@ impl Target<'_> {
         change()
     }
 
-    /// Appends `bytes` to the file with this suffix, which must have `length` bytes. At length 0 it begins a new file.
+    /// Appends `bytes` to the file with this suffix, which must have `length` bytes. At length 0 it
+    /// begins a new file.
     pub(super) fn append(&self, suffix: &str, length: u64, bytes: &[u8]) -> io::Result<()> {
-        // Unlike an append to the log, an index that does not fit must not make the directory read-only.
+        // Unlike an append to the log, an index that does not fit must not make the directory
+        // read-only.
         if !self.reader.dir().take_free_bytes(bytes.len() as u64) {
             return Err(io::ErrorKind::StorageFull.into());
         }

@@ -17,8 +17,8 @@ pub enum RunVerdict {
     Incomplete { batch: Offset },
 }
 
-/// Checks a run and its `entries`. `batches` yields the intact batches of the segment in order, each with its position; it
-/// is consumed up to the end of the run.
+/// Checks a run and its `entries`. `batches` yields the intact batches of the segment in order,
+/// each with its position; it is consumed up to the end of the run.
 pub fn verify_key_run(
     run: &KeyRun,
     entries: &[KeyEntry],

@@ -1,6 +1,7 @@
 //! The aborted index of one segment in memory, and when it is in its file.
 //!
-//! The active segment always has its index in memory. A closed segment loads it with the first read that needs it.
+//! The active segment always has its index in memory. A closed segment loads it with the first read
+//! that needs it.
 //! Invariant: an index that is missing in memory is unknown, never empty.
 
 use std::io;
@@ -86,8 +87,8 @@ impl AbortedSlot {
         }
     }
 
-    /// Frees the memory of a closed segment's index if that is large and saved. Drops an index with doubts, too: the
-    /// damage may be repaired by the next read.
+    /// Frees the memory of a closed segment's index if that is large and saved. Drops an index with
+    /// doubts, too: the damage may be repaired by the next read.
     pub(crate) fn unload(&self) {
         let is_spare = |it: &AbortedIndex| {
             !it.doubts.is_empty() || (it.is_saved && it.aborts.len() > RESIDENT_MAX)
@@ -97,8 +98,8 @@ impl AbortedSlot {
         }
     }
 
-    /// Writes the index, which covers the segment up to the offset `end` and the length `bytes`. Does not sync, and
-    /// ignores failures: a file that is missing or torn is rebuilt.
+    /// Writes the index, which covers the segment up to the offset `end` and the length `bytes`.
+    /// Does not sync, and ignores failures: a file that is missing or torn is rebuilt.
     pub(super) fn save(
         &self,
         fs: &dyn FileSystem,

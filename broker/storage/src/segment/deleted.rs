@@ -1,8 +1,8 @@
 //! Deleted files whose space readers still occupy.
 //!
-//! The file system frees the blocks of a file when its last descriptor and its last map are closed. A slice that is
-//! being sent to a slow consumer keeps the whole file on disk. Owns the count of these bytes for one
-//! log directory.
+//! The file system frees the blocks of a file when its last descriptor and its last map are closed.
+//! A slice that is being sent to a slow consumer keeps the whole file on disk. Owns the count of
+//! these bytes for one log directory.
 
 use std::sync::{Mutex, Weak};
 

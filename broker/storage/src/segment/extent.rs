@@ -6,10 +6,10 @@
 //!                             ^ written, or further while a batch is being written
 //! ```
 //!
-//! Owns these three numbers, and the decision how long the file's descriptor must stay open: from before the first
-//! write until a sync that covers everything written.
-//! Invariants: synced <= visible <= written, as any reader observes them; the descriptor is pinned exactly once while
-//! the file is dirty.
+//! Owns these three numbers, and the decision how long the file's descriptor must stay open: from
+//! before the first write until a sync that covers everything written.
+//! Invariants: synced <= visible <= written, as any reader observes them; the descriptor is pinned
+//! exactly once while the file is dirty.
 
 use super::primitives::{AtomicU64, Mutex, MutexGuard, Ordering, PoisonError};
 
@@ -47,8 +47,8 @@ impl Extent {
         }
     }
 
-    /// The same file, truncated to `bytes`. The pin moves to the new value, so a sync of the old one that is still
-    /// running does not unpin.
+    /// The same file, truncated to `bytes`. The pin moves to the new value, so a sync of the old
+    /// one that is still running does not unpin.
     pub(crate) fn sealed(&self, bytes: u64) -> Self {
         let mut dirty = self.dirty();
         let synced = bytes.min(self.synced());
@@ -104,8 +104,8 @@ impl Extent {
         self.visible().saturating_sub(self.synced())
     }
 
-    /// Runs `sync`, which must bring everything visible to stable storage. Runs `unpin` if the file is clean
-    /// afterwards.
+    /// Runs `sync`, which must bring everything visible to stable storage. Runs `unpin` if the file
+    /// is clean afterwards.
     pub(crate) fn sync<E>(
         &self,
         sync: impl FnOnce() -> Result<(), E>,

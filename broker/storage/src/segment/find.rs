@@ -1,7 +1,8 @@
-//! Finding a batch in a segment: an index entry gives a starting point, and the batch headers from there on are
-//! checked.
+//! Finding a batch in a segment: an index entry gives a starting point, and the batch headers from
+//! there on are checked.
 //!
-//! Owns the reaction to damage. A wrong index is rebuilt from the segment; a damaged range of the log is recorded.
+//! Owns the reaction to damage. A wrong index is rebuilt from the segment; a damaged range of the
+//! log is recorded.
 //!
 //! Invariant: the result does not depend on the content of the index files.
 
@@ -30,8 +31,8 @@ pub(crate) enum Lookup<'a> {
 }
 
 impl Segment {
-    /// Finds the first batch that ends at or above `offset`, among the first `end` bytes of the segment. `end_offset`
-    /// is the offset at which the segment ends and the next one begins.
+    /// Finds the first batch that ends at or above `offset`, among the first `end` bytes of the
+    /// segment. `end_offset` is the offset at which the segment ends and the next one begins.
     pub(crate) fn find<'a>(
         &self,
         file: &'a dyn File,
@@ -73,7 +74,8 @@ impl Segment {
         }
     }
 
-    /// Records the damage at which `walk` stopped. Also returns the next good batch of this segment.
+    /// Records the damage at which `walk` stopped. Also returns the next good batch of this
+    /// segment.
     pub(crate) fn quarantine_at(
         &self,
         walk: &Walk<'_>,
@@ -85,7 +87,8 @@ impl Segment {
         self.quarantine_damage(walk.file(), damage_at(walk)?, walk.end(), end_offset)
     }
 
-    /// Records damage among the first `end` bytes. Also returns the next good batch of this segment.
+    /// Records damage among the first `end` bytes. Also returns the next good batch of this
+    /// segment.
     pub(crate) fn quarantine_damage(
         &self,
         file: &dyn File,
@@ -209,7 +212,8 @@ fn is_overlong(file: &dyn File, found: &LocatedBatch, end_offset: Offset) -> io:
     if !file.may_block() {
         return Err(would_block());
     }
-    // A valid batch can reach beyond `end_offset` if the caller searches only a part of the segment.
+    // A valid batch can reach beyond `end_offset` if the caller searches only a part of the
+    // segment.
     Ok(!is_intact(file, found, &mut Vec::new())?)
 }
 
@@ -273,7 +277,8 @@ impl IndexBuilder {
 }
 
 impl Segment {
-    /// Appends the collected entries to the indexes. For a closed segment also writes the index files.
+    /// Appends the collected entries to the indexes. For a closed segment also writes the index
+    /// files.
     pub(crate) fn append_index(&self, builder: IndexBuilder, closed: bool) {
         let changed = !builder.offsets.is_empty() || !builder.times.is_empty();
         for entry in builder.times {

@@ -5,10 +5,11 @@
 //!                       ^ fresh from  ^ visible
 //! ```
 //!
-//! Bytes are *fresh* if this process wrote them, after it had verified them, and the page cache has held them since. The
-//! page cache does not tell where a page came from: after one miss, the kernel reads ahead, and later reads find pages
-//! from the disk. So one miss ends the freshness of all bytes written so far. Freshness also expires, because other
-//! programs load pages too, and some file systems never report a miss.
+//! Bytes are *fresh* if this process wrote them, after it had verified them, and the page cache has
+//! held them since. The page cache does not tell where a page came from: after one miss, the kernel
+//! reads ahead, and later reads find pages from the disk. So one miss ends the freshness of all
+//! bytes written so far. Freshness also expires, because other programs load pages too, and some
+//! file systems never report a miss.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,7 +1,8 @@
 //! The largest timestamp that a producer has given to a record of a segment.
 //!
-//! Markers and batches with `LogAppendTime` have the time of a broker's clock instead. If that clock was ahead, they would
-//! keep their segment from expiring. So a segment with a timestamp in the future is walked once, to tell the two apart.
+//! Markers and batches with `LogAppendTime` have the time of a broker's clock instead. If that
+//! clock was ahead, they would keep their segment from expiring. So a segment with a timestamp in
+//! the future is walked once, to tell the two apart.
 
 use std::io;
 use std::sync::Mutex;
@@ -30,7 +31,8 @@ impl GivenTimes {
         self.0.locked().filter(|walked| walked.position == bytes).map(|walked| walked.newest_given)
     }
 
-    /// Walks the batches below `end` that were not walked yet. Stops at damage, and then finds no result.
+    /// Walks the batches below `end` that were not walked yet. Stops at damage, and then finds no
+    /// result.
     pub(super) fn walk(&self, file: &dyn File, base_offset: Offset, end: u64) -> io::Result<()> {
         let first =
             Walked { position: 0, next_offset: base_offset, newest_given: TimestampMs::NONE };

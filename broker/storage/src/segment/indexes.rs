@@ -37,8 +37,8 @@ impl Segment {
         self.index_offset(OffsetEntry { relative, position });
     }
 
-    /// Adds an offset entry. If this writes a group of entries to the file, the time entries are written, too, so that
-    /// both files cover about the same range after a crash.
+    /// Adds an offset entry. If this writes a group of entries to the file, the time entries are
+    /// written, too, so that both files cover about the same range after a crash.
     pub(crate) fn index_offset(&self, entry: OffsetEntry) {
         let wrote = self.offsets_mut().push(&self.offset_file(), entry);
         if wrote {
@@ -62,8 +62,8 @@ impl Segment {
         }
     }
 
-    /// The last offset entry for which `holds` is true. The index is locked only while its part in memory is searched,
-    /// so that a slow disk never delays an append.
+    /// The last offset entry for which `holds` is true. The index is locked only while its part in
+    /// memory is searched, so that a slow disk never delays an append.
     pub(crate) fn last_entry_where(
         &self,
         holds: impl Fn(&OffsetEntry) -> bool,
@@ -75,7 +75,8 @@ impl Segment {
         }
     }
 
-    /// Like [`last_entry_where`](Self::last_entry_where), but blocks on the disk only if `file` may do so.
+    /// Like [`last_entry_where`](Self::last_entry_where), but blocks on the disk only if `file` may
+    /// do so.
     pub(crate) fn last_entry_for(
         &self,
         file: &dyn File,
@@ -136,14 +137,15 @@ impl Segment {
         }
     }
 
-    /// Writes the aborted index if it is in memory. `end` is the offset after the segment's last batch.
+    /// Writes the aborted index if it is in memory. `end` is the offset after the segment's last
+    /// batch.
     pub(crate) fn save_aborts(&self, end: Offset) {
         let path = self.path(FileKind::AbortedIndex);
         self.aborted().save(self.fs(), &path, self.tag(), end, self.visible());
     }
 
-    /// The file of the aborted index, unless it is missing, damaged or from another segment. It may cover only a part of
-    /// the segment.
+    /// The file of the aborted index, unless it is missing, damaged or from another segment. It may
+    /// cover only a part of the segment.
     pub(crate) fn read_aborts(&self) -> Option<AbortedFile> {
         let path = self.path(FileKind::AbortedIndex);
         let bytes = self.fs().read_small(&path, AbortedFile::BYTES_MAX).ok()?;
@@ -154,8 +156,8 @@ impl Segment {
         self.partition_dir.tag(self.base_offset)
     }
 
-    /// Unlike the other indexes, an outdated aborted index changes what readers see. So remove it, and sync the folder,
-    /// before other batches take the place of this segment's.
+    /// Unlike the other indexes, an outdated aborted index changes what readers see. So remove it,
+    /// and sync the folder, before other batches take the place of this segment's.
     pub(crate) fn remove_aborts(&self) -> io::Result<()> {
         let path = self.path(FileKind::AbortedIndex);
         if self.fs().exists(&path) { self.fs().remove(&path) } else { Ok(()) }

@@ -15,7 +15,8 @@ pub(crate) struct KeyProgress {
     pub(crate) file_bytes: u64,
     /// The number of runs in the index file, until they are merged.
     pub(crate) runs: usize,
-    /// The state of the merge that follows the last run of a closed segment; `None` once it is done.
+    /// The state of the merge that follows the last run of a closed segment; `None` once it is
+    /// done.
     pub(crate) merge: Option<MergeProgress>,
 }
 

@@ -6,8 +6,8 @@ use thalweg_protocol::Offset;
 
 use super::segment::Segment;
 
-/// The segments of a log, oldest first; the last one is the active one. Replaced as a whole, so that a reader always
-/// has a consistent list.
+/// The segments of a log, oldest first; the last one is the active one. Replaced as a whole, so
+/// that a reader always has a consistent list.
 ///
 /// Invariants: not empty in an open log; base offsets rise strictly.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,8 @@ impl Segments {
         self.list.get(place)
     }
 
-    /// The offset at which the segment at `place` ends and the next begins; `log_end` for the last one.
+    /// The offset at which the segment at `place` ends and the next begins; `log_end` for the last
+    /// one.
     pub(crate) fn end_of(&self, place: usize, log_end: Offset) -> Offset {
         self.list.get(place + 1).map_or(log_end, |next| next.base_offset())
     }

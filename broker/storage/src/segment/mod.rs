@@ -1,4 +1,5 @@
-//! One data file with its indexes: how far it is written, how batches are found in it, and how it is removed.
+//! One data file with its indexes: how far it is written, how batches are found in it, and how it
+//! is removed.
 
 mod aborted;
 mod after_damage;
@@ -21,7 +22,8 @@ mod segment;
 mod troubled;
 mod walk;
 
-// `extent.rs` takes its locks and atomics from `super`, so that a test can compile the same text over loom.
+// `extent.rs` takes its locks and atomics from `super`, so that a test can compile the same text
+// over loom.
 use crate::primitives;
 
 pub(crate) use aborted::AbortedIndex;

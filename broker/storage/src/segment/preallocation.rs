@@ -1,16 +1,18 @@
-//! Preallocation: reserve blocks and create the next file ahead of the writer, so that an append does neither.
+//! Preallocation: reserve blocks and create the next file ahead of the writer, so that an append
+//! does neither.
 //!
 //! ```text
 //!     segment 47:  |written ...............|reserved ahead ........|         next-segment.tmp
 //!                                 ^ here the writer asks           ^ up to here   ^ asked for once the end comes near
 //! ```
 //!
-//! Owns the requests of a log's writer and the next segment's file. The partition's background task carries them out
-//! with [`LogReader::prepare`](crate::LogReader::prepare), without the writer's lock. If that comes too late, the
-//! append reserves and creates by itself. If it fails, the next append runs into the same error and reports it.
+//! Owns the requests of a log's writer and the next segment's file. The partition's background task
+//! carries them out with [`LogReader::prepare`](crate::LogReader::prepare), without the writer's
+//! lock. If that comes too late, the append reserves and creates by itself. If it fails, the next
+//! append runs into the same error and reports it.
 //!
-//! Invariants: a file gets no more blocks once its segment is closed; a prepared file keeps a temporary name, which a
-//! restart removes, until a roll renames it.
+//! Invariants: a file gets no more blocks once its segment is closed; a prepared file keeps a
+//! temporary name, which a restart removes, until a roll renames it.
 
 use std::io;
 use std::path::Path;

@@ -1,9 +1,11 @@
 //! The newest small batches of a log, in memory.
 //!
-//! A small record is read back by the journal, by each follower and by each consumer, within milliseconds. These copies save
-//! the system calls for that. They are only a cache: every batch is in its file first.
+//! A small record is read back by the journal, by each follower and by each consumer, within
+//! milliseconds. These copies save the system calls for that. They are only a cache: every batch is
+//! in its file first.
 //!
-//! Invariants: the batches are the last ones of one segment, without a gap; all logs together stay within their budget.
+//! Invariants: the batches are the last ones of one segment, without a gap; all logs together stay
+//! within their budget.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,13 +18,15 @@ use thalweg_protocol::batch::BatchHeader;
 
 use super::segment::Segment;
 
-/// A larger write is not kept, because its copy would cost as much as the system calls that it saves.
+/// A larger write is not kept, because its copy would cost as much as the system calls that it
+/// saves.
 const WRITE_BYTES_MAX: usize = 8 * 1024;
 
 /// The share of one log, so that a busy log leaves the budget to the others.
 const LOG_BYTES_MAX: usize = 64 * 1024;
 
-/// Several batches are joined in a copy, which no budget counts. A larger read takes a slice of the map instead.
+/// Several batches are joined in a copy, which no budget counts. A larger read takes a slice of the
+/// map instead.
 const JOINED_BYTES_MAX: u64 = 4 * 1024;
 
 /// The memory of a batch besides its bytes.
@@ -102,7 +106,8 @@ pub(crate) struct RecentRead {
 }
 
 impl RecentBatches {
-    /// Keeps the batches that were just written to `segment` at `position`, or drops all batches if that is not possible.
+    /// Keeps the batches that were just written to `segment` at `position`, or drops all batches if
+    /// that is not possible.
     pub(crate) fn written(
         &self,
         segment: &Segment,
@@ -125,8 +130,9 @@ impl RecentBatches {
         }
     }
 
-    /// The batches of `segment` from the batch that contains `from`, as far as they end below `below` and fit into
-    /// `bytes_max`. `None` if there are none or too many, or if they are no longer fresh: then the file decides.
+    /// The batches of `segment` from the batch that contains `from`, as far as they end below
+    /// `below` and fit into `bytes_max`. `None` if there are none or too many, or if they are no
+    /// longer fresh: then the file decides.
     pub(crate) fn read(
         &self,
         segment: &Segment,
@@ -155,7 +161,8 @@ impl RecentBatches {
         Some(RecentRead { bytes, base: first.base, next: last.next })
     }
 
-    /// Fills `target` with whole batches of `segment` from `position` on. Returns false if some of them are not in memory.
+    /// Fills `target` with whole batches of `segment` from `position` on. Returns false if some of
+    /// them are not in memory.
     pub(crate) fn copy(&self, segment: &Segment, position: u64, mut target: &mut [u8]) -> bool {
         let state = self.state.locked();
         let found = state.batches.binary_search_by_key(&position, |batch| batch.position);
@@ -179,7 +186,8 @@ impl RecentBatches {
 }
 
 impl State {
-    /// `None` if the budget is used up, or if a batch has no records: reads have special rules for such batches.
+    /// `None` if the budget is used up, or if a batch has no records: reads have special rules for
+    /// such batches.
     fn push(
         &mut self,
         mut position: u64,

@@ -8,8 +8,8 @@ use thalweg_foundation::MutexExt;
 
 use crate::open_files::Slot;
 
-/// Blocks reserved with the first write to a segment. Small, so that thousands of quiet partitions use almost no disk
-/// space.
+/// Blocks reserved with the first write to a segment. Small, so that thousands of quiet partitions
+/// use almost no disk space.
 pub(crate) const RESERVE_FIRST_BYTES: u64 = 64 * 1024;
 
 /// The blocks reserved for one segment's file.
@@ -17,7 +17,8 @@ pub(crate) const RESERVE_FIRST_BYTES: u64 = 64 * 1024;
 pub(crate) struct ReservedBlocks {
     /// The byte up to which blocks are reserved.
     end: AtomicU64,
-    /// Set when the segment is closed; no blocks are reserved afterwards. Locked while blocks are reserved or released.
+    /// Set when the segment is closed; no blocks are reserved afterwards. Locked while blocks are
+    /// reserved or released.
     closed: Mutex<bool>,
 }
 

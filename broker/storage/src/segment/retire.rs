@@ -18,8 +18,8 @@ impl Segment {
         self.remove_aborts()
     }
 
-    /// Replaces this segment by an empty one of the same name. Readers keep the old file: its descriptor and map stay
-    /// open while this segment is referenced.
+    /// Replaces this segment by an empty one of the same name. Readers keep the old file: its
+    /// descriptor and map stay open while this segment is referenced.
     pub(crate) fn replace(&self, map_bytes: u64) -> io::Result<Self> {
         self.slot.pin();
         let path = self.log_path();
@@ -48,18 +48,21 @@ impl Segment {
         Ok(empty)
     }
 
-    /// Whether the segment is out of use. Errors of its files are then expected, and no failure of the disk.
+    /// Whether the segment is out of use. Errors of its files are then expected, and no failure of
+    /// the disk.
     pub(crate) fn is_retired(&self) -> bool {
         self.retired.load(Ordering::Acquire)
     }
 
-    /// Deletes the retired data file and closes it. Its bytes stay readable for readers that hold them.
+    /// Deletes the retired data file and closes it. Its bytes stay readable for readers that hold
+    /// them.
     pub(crate) fn remove(&self) -> io::Result<()> {
         self.close_file();
         self.fs().remove(&deleted(&self.log_path()))
     }
 
-    /// Takes the segment out of use without touching its files, because the whole folder is about to be deleted.
+    /// Takes the segment out of use without touching its files, because the whole folder is about
+    /// to be deleted.
     pub(crate) fn discard(&self) {
         self.retired.store(true, Ordering::Release);
         self.reserved.close();

@@ -6,11 +6,12 @@
 //!             ^ synced                      readers see what is below `visible`
 //! ```
 //!
-//! Owns the file (through a slot of the table of open files), its written, synced and readable length (`extent.rs`),
-//! its known damaged ranges, and how it is taken out of use. The log decides where a segment ends.
+//! Owns the file (through a slot of the table of open files), its written, synced and readable
+//! length (`extent.rs`), its known damaged ranges, and how it is taken out of use. The log decides
+//! where a segment ends.
 //!
-//! Invariants: synced <= visible <= written; bytes below `visible` never change; the slot is pinned while bytes are not
-//! synced, so that the descriptor which wrote them also syncs them.
+//! Invariants: synced <= visible <= written; bytes below `visible` never change; the slot is pinned
+//! while bytes are not synced, so that the descriptor which wrote them also syncs them.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -46,7 +47,8 @@ pub(crate) struct PartitionDir {
     pub(crate) path: PathBuf,
     pub(crate) deleted: Arc<DeletedFiles>,
     pub(crate) troubled: Arc<TroubledLogs>,
-    /// Whether damage was found in any segment since the log was opened. Without it no segment has to be asked.
+    /// Whether damage was found in any segment since the log was opened. Without it no segment has
+    /// to be asked.
     pub(crate) has_had_damage: AtomicBool,
 }
 
@@ -68,7 +70,8 @@ pub(crate) struct Segment {
     extent: Extent,
     /// The bytes below this position are on stable storage in the file or in the journal.
     copied: AtomicU64,
-    /// Whether the file exists on stable storage. On some file systems a sync of its folder stores only its name.
+    /// Whether the file exists on stable storage. On some file systems a sync of its folder stores
+    /// only its name.
     was_synced: AtomicBool,
     freshness: Freshness,
     pub(super) reserved: ReservedBlocks,
@@ -83,15 +86,17 @@ pub(crate) struct Segment {
     aborted: AbortedSlot,
     key_progress: KeyProgressSlot,
     bad: Quarantine,
-    /// True if the time index is complete: each entry has the largest timestamp up to its batch, and `newest` that of
-    /// all batches. False after a start that skipped the batches after the last entry.
+    /// True if the time index is complete: each entry has the largest timestamp up to its batch,
+    /// and `newest` that of all batches. False after a start that skipped the batches after the
+    /// last entry.
     has_complete_times: AtomicBool,
     /// Set when the segment is out of use. Its files may be deleted.
     pub(super) retired: AtomicBool,
 }
 
 impl Segment {
-    /// Creates the file of a new segment. Its name is on stable storage only after a sync of the folder.
+    /// Creates the file of a new segment. Its name is on stable storage only after a sync of the
+    /// folder.
     pub(crate) fn create(
         partition_dir: &Arc<PartitionDir>,
         base_offset: Offset,
@@ -103,7 +108,8 @@ impl Segment {
         Ok(Self::around(partition_dir, base_offset, slot, map_bytes, Extent::of_new()))
     }
 
-    /// Renames a prepared file and makes it a segment. Its name is on stable storage only after a sync of the folder.
+    /// Renames a prepared file and makes it a segment. Its name is on stable storage only after a
+    /// sync of the folder.
     pub(crate) fn from_prepared(
         partition_dir: &Arc<PartitionDir>,
         base_offset: Offset,
@@ -211,7 +217,8 @@ impl Segment {
         self.slot.file()
     }
 
-    /// The data file for reads that do not notice when they load pages from the disk, and so end the freshness.
+    /// The data file for reads that do not notice when they load pages from the disk, and so end
+    /// the freshness.
     pub(crate) fn file_to_read(&self) -> io::Result<Arc<dyn File>> {
         self.end_freshness();
         self.file()
@@ -253,8 +260,8 @@ impl Segment {
         self.freshness.expire(self.visible());
     }
 
-    /// The same segment, truncated to `bytes`. The file keeps the bytes after that, because readers may hold them;
-    /// recovery ignores them.
+    /// The same segment, truncated to `bytes`. The file keeps the bytes after that, because readers
+    /// may hold them; recovery ignores them.
     pub(crate) fn sealed(&self, bytes: u64) -> Self {
         let map_bytes = self.map_bytes.load(Ordering::Acquire);
         self.reserved.close();
@@ -267,7 +274,8 @@ impl Segment {
         segment
     }
 
-    /// Whether the file goes on behind the segment's end, because a truncation has left bytes there for their readers.
+    /// Whether the file goes on behind the segment's end, because a truncation has left bytes there
+    /// for their readers.
     pub(crate) fn has_truncated_bytes(&self) -> io::Result<bool> {
         Ok(self.file()?.length()? > self.visible())
     }
@@ -283,7 +291,8 @@ impl Segment {
         self.base_offset.plus(i64::from(relative))
     }
 
-    /// Writes `parts` at `position`, which must not be visible yet. An error leaves the visible bytes unchanged.
+    /// Writes `parts` at `position`, which must not be visible yet. An error leaves the visible
+    /// bytes unchanged.
     pub(crate) fn write(&self, position: u64, parts: &[&[u8]]) -> io::Result<()> {
         assert!(position >= self.visible(), "a write below what readers see");
         let bytes: usize = parts.iter().map(|part| part.len()).sum();
@@ -294,7 +303,8 @@ impl Segment {
             self.slot.pin();
         });
         let file = self.file()?;
-        // A clean last page may have left the page cache. The write then loads the bytes before it from the disk.
+        // A clean last page may have left the page cache. The write then loads the bytes before it
+        // from the disk.
         if was_clean && position > 0 && file.read_nonblocking(position - 1, &mut [0]).is_err() {
             self.end_freshness();
         }
@@ -321,7 +331,8 @@ impl Segment {
         self.sync_by(&Syncs::at_once())
     }
 
-    /// The segment counts as synced at once, so its log must not be used before `syncs` are complete.
+    /// The segment counts as synced at once, so its log must not be used before `syncs` are
+    /// complete.
     pub(crate) fn sync_by(&self, syncs: &Syncs) -> io::Result<()> {
         self.extent.sync(|| syncs.run_or_defer(|| self.file()?.sync()), || self.slot.unpin())?;
         self.was_synced.store(true, Ordering::Release);
@@ -357,7 +368,8 @@ impl Segment {
         self.reserved.extend(end, || self.file()?.preallocate(end))
     }
 
-    /// Closes the segment to writes and releases the blocks after `bytes`, where the last batch ends.
+    /// Closes the segment to writes and releases the blocks after `bytes`, where the last batch
+    /// ends.
     pub(crate) fn close_at(&self, bytes: u64) -> io::Result<()> {
         self.reserved.close();
         if self.reserved_end() > bytes {
@@ -406,7 +418,8 @@ impl Segment {
         self.given_times.newest(self.visible()).unwrap_or_else(|| self.newest())
     }
 
-    /// Finds the largest given timestamp, if any timestamp lies after `limit`. May block on the disk.
+    /// Finds the largest given timestamp, if any timestamp lies after `limit`. May block on the
+    /// disk.
     pub(crate) fn examine_future_times(&self, limit: TimestampMs) -> io::Result<()> {
         let end = self.visible();
         if self.newest() <= limit || self.given_times.newest(end).is_some() {
@@ -468,7 +481,8 @@ impl Segment {
         &self.bad
     }
 
-    /// Makes reads of `range` fail. The other bytes are verified from now on, because damage may have hit them too.
+    /// Makes reads of `range` fail. The other bytes are verified from now on, because damage may
+    /// have hit them too.
     pub(crate) fn record_damage(&self, range: BadRange) {
         self.end_freshness();
         self.bad.add(range);
@@ -476,8 +490,8 @@ impl Segment {
         self.partition_dir.troubled.insert(self.partition_dir.partition);
     }
 
-    /// Like [`record_damage`](Self::record_damage), for a segment that no reader has yet, and ranges that its creator
-    /// reports or that were reported before.
+    /// Like [`record_damage`](Self::record_damage), for a segment that no reader has yet, and
+    /// ranges that its creator reports or that were reported before.
     pub(crate) fn record_reported_damage(&self, ranges: impl IntoIterator<Item = BadRange>) {
         ranges.into_iter().for_each(|range| self.record_damage(range));
         self.bad.take_unreported();

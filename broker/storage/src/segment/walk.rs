@@ -1,8 +1,8 @@
 //! Walks the batch headers of a segment and checks that they continue each other.
 //!
-//! Owns the checks that no checksum covers: base offsets rise, each batch ends within the written bytes, and the format
-//! is version 2. Reads pieces of a few KiB with [`File::read_at`], so that many small batches cost one system call.
-//! Never touches a map.
+//! Owns the checks that no checksum covers: base offsets rise, each batch ends within the written
+//! bytes, and the format is version 2. Reads pieces of a few KiB with [`File::read_at`], so that
+//! many small batches cost one system call. Never touches a map.
 
 use std::io;
 
@@ -11,7 +11,8 @@ use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, verify_checksum};
 
 use crate::fs::File;
 
-/// The size of one read: enough for many small batches, and little more than the header of a large one.
+/// The size of one read: enough for many small batches, and little more than the header of a large
+/// one.
 const PIECE_BYTES: usize = 4096;
 
 /// The bytes before those that the length field counts.
@@ -58,7 +59,8 @@ pub(crate) enum WalkStep {
     Bad,
 }
 
-/// A walk through the headers of one file. After [`WalkStep::End`] or [`WalkStep::Bad`] it does not advance any more.
+/// A walk through the headers of one file. After [`WalkStep::End`] or [`WalkStep::Bad`] it does not
+/// advance any more.
 #[derive(Debug)]
 pub(crate) struct Walk<'a> {
     file: &'a dyn File,
@@ -76,8 +78,8 @@ pub(crate) struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
-    /// Walks from `position`, where a batch begins, to `end`. The first batch must begin at `expected`, every other one
-    /// where its predecessor ended.
+    /// Walks from `position`, where a batch begins, to `end`. The first batch must begin at
+    /// `expected`, every other one where its predecessor ended.
     pub(crate) fn new(file: &'a dyn File, position: u64, end: u64, expected: Offset) -> Self {
         Self {
             file,
@@ -203,8 +205,8 @@ pub(crate) struct Damage {
     pub(crate) position: u64,
 }
 
-/// Locates the damage after `walk` returned [`WalkStep::Bad`]. A walk does not verify checksums, so the batch before
-/// may be the damaged one, with a wrong length or last offset.
+/// Locates the damage after `walk` returned [`WalkStep::Bad`]. A walk does not verify checksums, so
+/// the batch before may be the damaged one, with a wrong length or last offset.
 pub(crate) fn damage_at(walk: &Walk<'_>) -> io::Result<Damage> {
     if let Some(previous) = walk.previous()
         && !is_intact(walk.file(), &previous, &mut Vec::new())?
@@ -214,8 +216,9 @@ pub(crate) fn damage_at(walk: &Walk<'_>) -> io::Result<Damage> {
     Ok(Damage { from: walk.expected(), position: walk.position() })
 }
 
-/// The first intact batch from byte `from` on that begins at or above `expected` and below `end_offset`. Tries every
-/// byte, because a damaged length cannot be used to skip ahead. The batch may be foreign; see `after_damage.rs`.
+/// The first intact batch from byte `from` on that begins at or above `expected` and below
+/// `end_offset`. Tries every byte, because a damaged length cannot be used to skip ahead. The batch
+/// may be foreign; see `after_damage.rs`.
 pub(crate) fn next_intact(
     file: &dyn File,
     from: u64,

@@ -1,4 +1,5 @@
-//! Small files that are replaced atomically: after a crash there is either the old or the new content.
+//! Small files that are replaced atomically: after a crash there is either the old or the new
+//! content.
 //!
 //! ```text
 //!     0  4   "THLW"
@@ -10,8 +11,8 @@
 //!    20  …   content
 //! ```
 //!
-//! Owns this format and the order of steps: write a temporary file, sync it, rename it, sync the folder. The content is
-//! opaque.
+//! Owns this format and the order of steps: write a temporary file, sync it, rename it, sync the
+//! folder. The content is opaque.
 //! Invariant: [`read()`] returns the content that was passed to [`write()`], or an error.
 
 use std::ffi::OsString;
@@ -110,8 +111,8 @@ pub enum Damage {
     Content(String),
 }
 
-/// Replaces the file at `path` by one that contains `bytes`. On return the new file is on stable storage. After an
-/// error or a crash there is either the old or the new file.
+/// Replaces the file at `path` by one that contains `bytes`. On return the new file is on stable
+/// storage. After an error or a crash there is either the old or the new file.
 ///
 /// The caller prevents concurrent replacements of the same file.
 pub fn replace_file(fs: &dyn FileSystem, path: &Path, bytes: &[u8]) -> io::Result<()> {
@@ -231,7 +232,8 @@ pub(crate) fn decode(format: &CheckpointFormat, bytes: &[u8]) -> Result<Checkpoi
             found: letters([&[m0, m1, m2, m3], &[t0, t1, t2, t3]]),
         });
     }
-    // Verify the checksum before the version: a flipped bit in the version is damage, not a later release.
+    // Verify the checksum before the version: a flipped bit in the version is damage, not a later
+    // release.
     let covered = head.get(..16).unwrap_or_default();
     let (expected, found) = (checksum(covered, content), u32::from_be_bytes([c0, c1, c2, c3]));
     let length = u32::from_be_bytes([l0, l1, l2, l3]);

@@ -1,10 +1,11 @@
 //! The progress of compaction, in a small file in the partition's folder.
 //!
-//! After a truncation it must not cover the records that follow. Older records of a key below the cleaned end are not
-//! searched for again, and a follower that was away must not continue below the other offset.
+//! After a truncation it must not cover the records that follow. Older records of a key below the
+//! cleaned end are not searched for again, and a follower that was away must not continue below the
+//! other offset.
 //!
-//! A copy with the tag of the partition is the second witness. If it disagrees, the file is missing, outdated or from
-//! another partition, and counts as damaged.
+//! A copy with the tag of the partition is the second witness. If it disagrees, the file is
+//! missing, outdated or from another partition, and counts as damaged.
 
 use std::io;
 use std::path::Path;
@@ -16,7 +17,8 @@ use super::file_names::{COMPACTION_COPY_FILE, COMPACTION_FILE};
 use super::file_tag::FileTag;
 use crate::fs::FileSystem;
 
-/// The newest version. A log without removed tombstones still gets version 1, which contains only the cleaned end.
+/// The newest version. A log without removed tombstones still gets version 1, which contains only
+/// the cleaned end.
 const FORMAT: CheckpointFormat = CheckpointFormat { tag: *b"CMPT", version: 2, bytes_max: 64 };
 
 /// The tag, and then the content of the file.
@@ -36,8 +38,8 @@ impl CompactionProgress {
     pub(crate) const NOTHING: Self =
         Self { cleaned_end: Offset::ZERO, removed_tombstones_end: Offset::ZERO };
 
-    /// The valid part after a truncation from `log_end` to `end`. A replica that is still copying a log may know of
-    /// tombstones that were removed above its own end; this remains true.
+    /// The valid part after a truncation from `log_end` to `end`. A replica that is still copying a
+    /// log may know of tombstones that were removed above its own end; this remains true.
     pub(crate) fn truncated(self, log_end: Offset, end: Offset) -> Self {
         let is_own = self.removed_tombstones_end <= log_end;
         let removed_tombstones_end = self.removed_tombstones_end;
@@ -59,8 +61,8 @@ impl CompactionProgress {
         }
     }
 
-    /// Loads the progress of a log that ends at `log_end`, and corrects the file if necessary. A cleaned end above the log
-    /// end is lowered, because later records may get these offsets.
+    /// Loads the progress of a log that ends at `log_end`, and corrects the file if necessary. A
+    /// cleaned end above the log end is lowered, because later records may get these offsets.
     pub(crate) fn load(
         fs: &dyn FileSystem,
         folder: &Path,
@@ -152,7 +154,8 @@ impl CompactionProgress {
         let (cleaned_end, rest) = content.split_first_chunk()?;
         let cleaned_end = Offset::new(i64::from_be_bytes(*cleaned_end));
         let tombstones = match rest {
-            // Version 1 was written when partitions had one replica, so no follower can have missed a tombstone.
+            // Version 1 was written when partitions had one replica, so no follower can have missed
+            // a tombstone.
             [] => 0,
             rest => i64::from_be_bytes(rest.try_into().ok()?),
         };

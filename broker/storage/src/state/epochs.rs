@@ -6,8 +6,8 @@
 //!      ^ start 0     ^ start 7   ^ start 12
 //! ```
 //!
-//! Owns the table and its text file, which has Kafka's format. An epoch gets its entry with its first batch, so the
-//! table can always be rebuilt from the batches. Touches no disk.
+//! Owns the table and its text file, which has Kafka's format. An epoch gets its entry with its
+//! first batch, so the table can always be rebuilt from the batches. Touches no disk.
 //! Invariant: epochs and start offsets both rise strictly from entry to entry.
 
 use std::fmt::Write as _;
@@ -26,8 +26,8 @@ pub struct EpochStart {
 /// The end of a leader epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EpochEnd {
-    /// The largest epoch of the log that is not above the requested one. If the log begins with a later epoch, the
-    /// requested one.
+    /// The largest epoch of the log that is not above the requested one. If the log begins with a
+    /// later epoch, the requested one.
     pub epoch: LeaderEpoch,
     /// The offset after the epoch's last record.
     pub end: Offset,
@@ -78,7 +78,8 @@ pub struct EpochTable {
 }
 
 impl EpochTable {
-    /// The maximum size of the file, in bytes: some 40,000 changes of leader within the retained log.
+    /// The maximum size of the file, in bytes: some 40,000 changes of leader within the retained
+    /// log.
     pub const FILE_BYTES_MAX: usize = 1 << 20;
 
     pub fn new() -> Self {
@@ -110,8 +111,8 @@ impl EpochTable {
                 return Ok(false);
             }
             if start == latest.start {
-                // A truncation removed all records of the latest epoch. There must not be two entries with the same
-                // offset.
+                // A truncation removed all records of the latest epoch. There must not be two
+                // entries with the same offset.
                 self.entries.pop();
             }
         }
@@ -145,17 +146,20 @@ impl EpochTable {
         }
     }
 
-    /// The epoch of the record at `offset`, which must be below the log end; `None` before the first entry.
+    /// The epoch of the record at `offset`, which must be below the log end; `None` before the
+    /// first entry.
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         let after = self.entries.partition_point(|entry| entry.start <= offset);
         Some(self.entries.get(after.checked_sub(1)?)?.epoch)
     }
 
-    /// Where the history of a replica whose last epoch is `wanted` may diverge from this log: the largest epoch not
-    /// above `wanted`, and its end. `None` if the log has no batch: then the histories share nothing but the log end.
+    /// Where the history of a replica whose last epoch is `wanted` may diverge from this log: the
+    /// largest epoch not above `wanted`, and its end. `None` if the log has no batch: then the
+    /// histories share nothing but the log end.
     ///
-    /// If the log begins with a later epoch, because older ones are below the log start, the end is the start of the
-    /// first entry. Anything that the other replica has above it is not part of this log.
+    /// If the log begins with a later epoch, because older ones are below the log start, the end is
+    /// the start of the first entry. Anything that the other replica has above it is not part of
+    /// this log.
     pub fn epoch_end(&self, wanted: LeaderEpoch, log_end: Offset) -> Option<EpochEnd> {
         let after = self.entries.partition_point(|entry| entry.epoch <= wanted);
         let end = self.entries.get(after).map_or(log_end, |next| next.start);
@@ -166,7 +170,8 @@ impl EpochTable {
         }
     }
 
-    /// Removes epochs that begin at or above `end`, the new log end. Returns whether there were any.
+    /// Removes epochs that begin at or above `end`, the new log end. Returns whether there were
+    /// any.
     pub fn truncate_to(&mut self, end: Offset) -> bool {
         let keep = self.entries.partition_point(|entry| entry.start < end);
         let changed = keep < self.entries.len();
@@ -174,8 +179,8 @@ impl EpochTable {
         changed
     }
 
-    /// Removes epochs that end at or below `log_start`, and moves the start of the epoch that contains it. Returns
-    /// whether anything changed.
+    /// Removes epochs that end at or below `log_start`, and moves the start of the epoch that
+    /// contains it. Returns whether anything changed.
     ///
     /// The last epoch stays even if all records are deleted, because followers still compare it.
     pub fn trim_below(&mut self, log_start: Offset) -> bool {

@@ -83,8 +83,8 @@ impl FileKind {
     }
 }
 
-/// The name of a file in a partition's folder that begins with an offset: `<20 digits>.<kind>`, followed by `.deleted`
-/// while the file waits for its last reader.
+/// The name of a file in a partition's folder that begins with an offset: `<20 digits>.<kind>`,
+/// followed by `.deleted` while the file waits for its last reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileName {
     /// Never negative.
@@ -124,8 +124,8 @@ impl FileName {
         Some(Self { offset, kind, deleted })
     }
 
-    /// The base offset in the name of a companion file, which a later release may have written for a segment: `<20
-    /// digits>.<anything>`. `None` for known kinds and for temporary files.
+    /// The base offset in the name of a companion file, which a later release may have written for
+    /// a segment: `<20 digits>.<anything>`. `None` for known kinds and for temporary files.
     pub(crate) fn companion_of(name: &str) -> Option<Offset> {
         let (digits, rest) = name.split_at_checked(OFFSET_DIGITS)?;
         let is_other = rest.strip_suffix(ASIDE_SUFFIX).is_none();
@@ -146,8 +146,8 @@ impl fmt::Display for FileName {
 
 /// The name of the empty file that records a log start: `log-start-<20 digits>.tmp`.
 ///
-/// Releases up to 0.3.0 move the log start without this file, but remove every `.tmp` file when they
-/// open the log. So no outdated mark is left after a downgrade.
+/// Releases up to 0.3.0 move the log start without this file, but remove every `.tmp` file when
+/// they open the log. So no outdated mark is left after a downgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StartMark(pub Offset);
 
@@ -164,7 +164,8 @@ impl StartMark {
     }
 }
 
-/// The name of the empty file that exists while a log begins anew at an offset: `reset-<20 digits>.tmp`.
+/// The name of the empty file that exists while a log begins anew at an offset:
+/// `reset-<20 digits>.tmp`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ResetMark(pub(crate) Offset);
 
@@ -211,8 +212,8 @@ impl FolderState {
     }
 }
 
-/// The name of a partition's folder: `<topic id, hyphenated hex>-<partition>`, followed by `.stray` or `.deleted` while
-/// it is out of use.
+/// The name of a partition's folder: `<topic id, hyphenated hex>-<partition>`, followed by `.stray`
+/// or `.deleted` while it is out of use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FolderName {
     pub partition: TopicPartition,
@@ -260,8 +261,8 @@ impl fmt::Display for FolderName {
     }
 }
 
-/// The content of `partition.metadata`: Kafka's two lines, and a third with the topic's name, which Kafka ignores. It
-/// is for administrators who look at the folder.
+/// The content of `partition.metadata`: Kafka's two lines, and a third with the topic's name, which
+/// Kafka ignores. It is for administrators who look at the folder.
 ///
 /// ```text
 /// version: 0
@@ -271,7 +272,8 @@ impl fmt::Display for FolderName {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionMetadata {
     pub topic: TopicId,
-    /// The topic's name when the folder was created; empty if the file has none. Nothing depends on it.
+    /// The topic's name when the folder was created; empty if the file has none. Nothing depends on
+    /// it.
     pub name: String,
 }
 

@@ -1,4 +1,5 @@
-//! The names of all files, and the small files of a log in addition to its segments, which are replaced atomically.
+//! The names of all files, and the small files of a log in addition to its segments, which are
+//! replaced atomically.
 
 pub mod checkpoint;
 mod compaction_progress;

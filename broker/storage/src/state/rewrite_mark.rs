@@ -78,7 +78,8 @@ impl RewriteMark {
     }
 
     /// Whether the segment at `base` is one of those that the marked segment has replaced. A data
-    /// file of another size is only damaged if it has the marked list, which shows its good batches.
+    /// file of another size is only damaged if it has the marked list, which shows its good
+    /// batches.
     fn has_replaced(self, fs: &dyn FileSystem, folder: &Path, base: Offset) -> io::Result<bool> {
         if base != self.base {
             return Ok(self.base < base && base < self.end);
@@ -88,8 +89,8 @@ impl RewriteMark {
     }
 }
 
-/// The base offsets of the segments among the `listed` files of `folder` that compaction or a repair
-/// had replaced.
+/// The base offsets of the segments among the `listed` files of `folder` that compaction or a
+/// repair had replaced.
 pub fn outdated_segments(
     fs: &dyn FileSystem,
     folder: &Path,

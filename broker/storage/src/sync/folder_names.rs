@@ -1,7 +1,8 @@
 //! Tracks whether the names in a partition's folder are on stable storage.
 //!
-//! A counter instead of a flag: a sync loads the counter first, so a change during the sync stays unsynced. The folder
-//! counts as clean only after a successful sync that began after the last change.
+//! A counter instead of a flag: a sync loads the counter first, so a change during the sync stays
+//! unsynced. The folder counts as clean only after a successful sync that began after the last
+//! change.
 
 use std::io;
 

@@ -1,19 +1,20 @@
-//! Group commit of one log directory, as a pure state machine: which logs to sync now, and which ends to publish
-//! afterwards.
+//! Group commit of one log directory, as a pure state machine: which logs to sync now, and which
+//! ends to publish afterwards.
 //!
-//! One round of syncs is in flight at a time. Appends during a round join the next one, so a slower disk gets larger
-//! groups, and no append waits for a timer.
+//! One round of syncs is in flight at a time. Appends during a round join the next one, so a slower
+//! disk gets larger groups, and no append waits for a timer.
 //!
 //! ```text
 //!     appended(a, 7)  begin -> [(a, 7)]  appended(a, 9)  finished(a) -> publish (a, 7)   begin -> [(a, 9)]
 //!                                        ^ after the end was taken: not covered
 //! ```
 //!
-//! Never reads a clock, syncs a file or publishes an end. The flusher does that, following the return values. Times are
-//! monotonic and count from any fixed point.
+//! Never reads a clock, syncs a file or publishes an end. The flusher does that, following the
+//! return values. Times are monotonic and count from any fixed point.
 //!
-//! Invariants: an end is published only after a sync that began when everything below it was written; after a failed
-//! sync nothing is published; every append joins a round no later than its due time.
+//! Invariants: an end is published only after a sync that began when everything below it was
+//! written; after a failed sync nothing is published; every append joins a round no later than its
+//! due time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,8 +41,8 @@ pub struct FlushLimits {
 
 impl Default for FlushLimits {
     fn default() -> Self {
-        // While one log writes this much to the disk, syncs of other logs were measured to wait for a tenth of a second
-        // at most. With 1 GiB they waited for most of a second.
+        // While one log writes this much to the disk, syncs of other logs were measured to wait for
+        // a tenth of a second at most. With 1 GiB they waited for most of a second.
         Self { wait_max: Duration::from_secs(5), bytes_max: 64 << 20 }
     }
 }
@@ -84,7 +85,8 @@ impl<K: Clone + Ord> GroupCommit<K> {
         Self { limits, dirty: BTreeMap::new(), in_flight: BTreeMap::new(), failed: false }
     }
 
-    /// Call this after `bytes` were written to `log`, whose end is now `end`. Returns when its sync is due.
+    /// Call this after `bytes` were written to `log`, whose end is now `end`. Returns when its sync
+    /// is due.
     pub fn appended(
         &mut self,
         log: K,
@@ -107,8 +109,8 @@ impl<K: Clone + Ord> GroupCommit<K> {
         dirty.due
     }
 
-    /// Call this after `log` was truncated to `end`. The round in flight must not publish a higher end, even if new
-    /// records take these offsets.
+    /// Call this after `log` was truncated to `end`. The round in flight must not publish a higher
+    /// end, even if new records take these offsets.
     pub fn truncated(&mut self, log: &K, end: Offset) {
         if let Some(dirty) = self.dirty.get_mut(log) {
             dirty.end = dirty.end.min(end);
@@ -124,8 +126,8 @@ impl<K: Clone + Ord> GroupCommit<K> {
         self.in_flight.remove(log);
     }
 
-    /// Begins a round with every log that is due. Returns nothing if no log is due, a round is in flight, or a sync has
-    /// failed. The syncs must begin after this call.
+    /// Begins a round with every log that is due. Returns nothing if no log is due, a round is in
+    /// flight, or a sync has failed. The syncs must begin after this call.
     pub fn begin(&mut self, now: Duration) -> Vec<Flush<K>> {
         if self.failed || !self.in_flight.is_empty() {
             return Vec::new();
@@ -141,8 +143,8 @@ impl<K: Clone + Ord> GroupCommit<K> {
         self.begin(Duration::MAX)
     }
 
-    /// Takes the results for some or all logs of the round in flight, and returns the ends to publish. The round ends
-    /// with its last log.
+    /// Takes the results for some or all logs of the round in flight, and returns the ends to
+    /// publish. The round ends with its last log.
     pub fn finished(
         &mut self,
         results: impl IntoIterator<Item = (K, SyncResult)>,
@@ -158,8 +160,8 @@ impl<K: Clone + Ord> GroupCommit<K> {
         publish
     }
 
-    /// When the next round should begin. `None` while a round is in flight (the next one can begin when it ends), when
-    /// nothing is dirty, or after a failure.
+    /// When the next round should begin. `None` while a round is in flight (the next one can begin
+    /// when it ends), when nothing is dirty, or after a failure.
     pub fn next_due(&self) -> Option<Duration> {
         if self.failed || !self.in_flight.is_empty() {
             return None;

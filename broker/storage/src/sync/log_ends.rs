@@ -6,12 +6,13 @@
 //!     truncation:               synced end lowered .... log end lowered .... done; syncs before that publish nothing
 //! ```
 //!
-//! Owns the coordination of three threads. The writer raises the log end after a batch is visible. The flusher
-//! publishes the log end that it loaded before its sync. A truncation invalidates every sync that runs at any time
-//! during it: a sync that began between the two lowerings would otherwise raise the synced end again.
+//! Owns the coordination of three threads. The writer raises the log end after a batch is visible.
+//! The flusher publishes the log end that it loaded before its sync. A truncation invalidates every
+//! sync that runs at any time during it: a sync that began between the two lowerings would
+//! otherwise raise the synced end again.
 //!
-//! Invariants: everything below the synced end is on stable storage, perhaps only in the journal; everything below the
-//! recovery point is on stable storage in the log's own files.
+//! Invariants: everything below the synced end is on stable storage, perhaps only in the journal;
+//! everything below the recovery point is on stable storage in the log's own files.
 
 use thalweg_protocol::Offset;
 
@@ -66,8 +67,8 @@ impl LogEnds {
         Offset::new(self.recovery_point.load(Ordering::Acquire))
     }
 
-    /// Sets the log end, as the last step of an append or a truncation. A reader that sees this end finds everything
-    /// below it.
+    /// Sets the log end, as the last step of an append or a truncation. A reader that sees this end
+    /// finds everything below it.
     pub(crate) fn publish(&self, end: Offset) {
         self.log_end.store(end.get(), Ordering::Release);
     }
@@ -78,7 +79,8 @@ impl LogEnds {
         PendingSync { end: self.log_end(), truncations }
     }
 
-    /// The last step of a sync in place. Returns the log end at its start, or less if the log was truncated meanwhile.
+    /// The last step of a sync in place. Returns the log end at its start, or less if the log was
+    /// truncated meanwhile.
     pub(crate) fn finish_sync(&self, pending: PendingSync) -> Offset {
         self.raise(pending, &[&self.synced_end, &self.recovery_point])
     }
@@ -100,13 +102,14 @@ impl LogEnds {
         pending.end.min(self.synced_end())
     }
 
-    /// A counter that changes when a truncation begins or ends. If it is unchanged, what was read below the log end is
-    /// still valid.
+    /// A counter that changes when a truncation begins or ends. If it is unchanged, what was read
+    /// below the log end is still valid.
     pub(crate) fn truncation_steps(&self) -> u64 {
         self.truncations().steps
     }
 
-    /// The first step of a truncation to `end`: lowers the synced end and invalidates running syncs.
+    /// The first step of a truncation to `end`: lowers the synced end and invalidates running
+    /// syncs.
     pub(crate) fn begin_truncation(&self, end: Offset) {
         let mut truncations = self.truncations();
         *truncations = Truncations { steps: truncations.steps + 1, is_truncating: true };
@@ -114,7 +117,8 @@ impl LogEnds {
         self.synced_end.fetch_min(end.get(), Ordering::AcqRel);
     }
 
-    /// The last step of a truncation, even a failed one. Syncs that begin from now on can publish again.
+    /// The last step of a truncation, even a failed one. Syncs that begin from now on can publish
+    /// again.
     pub(crate) fn end_truncation(&self) {
         let mut truncations = self.truncations();
         *truncations = Truncations { steps: truncations.steps + 1, is_truncating: false };

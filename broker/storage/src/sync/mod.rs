@@ -4,7 +4,8 @@ mod folder_names;
 mod group_commit;
 mod log_ends;
 
-// `log_ends.rs` and `folder_names.rs` import locks and atomics from `super`, so that a test can compile them with loom.
+// `log_ends.rs` and `folder_names.rs` import locks and atomics from `super`, so that a test can
+// compile them with loom.
 use crate::primitives;
 
 pub(crate) use folder_names::FolderNames;

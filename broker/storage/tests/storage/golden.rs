@@ -1,9 +1,10 @@
-//! Proves that this release writes its files as `docs/formats/disk-format.md` describes them, and reads the files of all
-//! earlier releases.
+//! Proves that this release writes its files as `docs/formats/disk-format.md` describes them, and
+//! reads the files of all earlier releases.
 //!
-//! `tests/golden/v1/` is a log directory as release 0.1.0 wrote it, and `v2/` and `v3/` have the files that differ since. For the
-//! newest version, the same directory is written on a simulated disk with the same ids and times, and compared byte by byte.
-//! Every version is opened and its content is checked. `THALWEG_WRITE_GOLDEN=1` regenerates the newest version; only an ADR may
+//! `tests/golden/v1/` is a log directory as release 0.1.0 wrote it, and `v2/` and `v3/` have the
+//! files that differ since. For the newest version, the same directory is written on a simulated
+//! disk with the same ids and times, and compared byte by byte. Every version is opened and its
+//! content is checked. `THALWEG_WRITE_GOLDEN=1` regenerates the newest version; only an ADR may
 //! require that.
 
 use std::collections::BTreeMap;
@@ -68,7 +69,8 @@ fn epochs() -> EpochTable {
     table
 }
 
-/// Two producers: one with seven batches, of which five are kept, and one whose sequences wrap around.
+/// Two producers: one with seven batches, of which five are kept, and one whose sequences wrap
+/// around.
 fn producers() -> ProducerTable {
     let mut table = ProducerTable::new();
     let mut record = |producer, epoch, first, last, last_offset, ms| {
@@ -141,8 +143,8 @@ fn build(codec: Compression, number: i32) -> Bytes {
     builder.build(id, epoch, Sequence::new(number * 3))
 }
 
-/// One batch for each codec. They are read from the golden file if it exists, because another release of a codec's
-/// library may compress differently, which does not change the format.
+/// One batch for each codec. They are read from the golden file if it exists, because another
+/// release of a codec's library may compress differently, which does not change the format.
 fn compressed_batches() -> Vec<Bytes> {
     let path = golden_folder("v1").join(partition(2).to_string());
     match fs::read(FileName::new(Offset::ZERO, FileKind::Log).path(&path)) {
@@ -345,8 +347,8 @@ fn logs_of_all_versions_are_readable() {
     }
 }
 
-/// Damage in any file must be repaired or reported with its location. It must not cause a panic or a record that was
-/// never written.
+/// Damage in any file must be repaired or reported with its location. It must not cause a panic or
+/// a record that was never written.
 #[test]
 fn damaged_golden_files_cause_no_panic() {
     let files = golden_directory("v3");
@@ -397,7 +399,8 @@ fn files_of_replicas_match_documented_format() {
     let golden = |name: &str| fs::read(golden_folder("replicas").join(name)).unwrap();
     let disk = SimDisk::new(1);
     put(&disk, &Path::new(DIR).join("meta.properties"), identity().encode().as_bytes());
-    // Without a clean mark, the directory counts as left by a crash until the broker has registered.
+    // Without a clean mark, the directory counts as left by a crash until the broker has
+    // registered.
     let dir = open(&disk);
     assert_eq!(dir.last_stop(), LastStop::Unclean);
     dir.add_mark(1).unwrap();

@@ -1,9 +1,10 @@
-//! Proves that segments written by a real Kafka broker are read correctly: every record of every codec with its offset,
-//! time, key, value and headers. Such a folder also opens as a log, and its indexes, producer snapshots and epochs are
-//! used without changes.
+//! Proves that segments written by a real Kafka broker are read correctly: every record of every
+//! codec with its offset, time, key, value and headers. Such a folder also opens as a log, and its
+//! indexes, producer snapshots and epochs are used without changes.
 //!
-//! `tests/golden/kafka/<topic>-0/` is a folder of Kafka's broker after a clean stop; `VERSION` contains the release.
-//! `scripts/kafka/dump-tool/WriteSegments.java` created it, and [`sent`] implements the same formula.
+//! `tests/golden/kafka/<topic>-0/` is a folder of Kafka's broker after a clean stop; `VERSION`
+//! contains the release. `scripts/kafka/dump-tool/WriteSegments.java` created it, and [`sent`]
+//! implements the same formula.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -282,7 +283,8 @@ fn kafka_batches_are_readable() {
 fn kafka_folder_opens_as_log() {
     for topic in &TOPICS {
         let (_root, log, report) = adopt(topic);
-        // Nothing was rebuilt, truncated or found damaged, so the files were accepted as Kafka left them.
+        // Nothing was rebuilt, truncated or found damaged, so the files were accepted as Kafka left
+        // them.
         let as_left = RecoveryReport { is_complete: true, ..RecoveryReport::default() };
         assert_eq!(report, as_left, "{}", topic.name);
         assert_eq!(log.local_start(), Offset::ZERO, "{}", topic.name);
@@ -355,8 +357,9 @@ fn kafka_producers_are_restored() {
     }
 }
 
-/// The marker that ends a transaction has a producer id, but no sequence and none of the producer's records. The
-/// producer must be able to continue after it, both when batches are replicated and after a restart.
+/// The marker that ends a transaction has a producer id, but no sequence and none of the producer's
+/// records. The producer must be able to continue after it, both when batches are replicated and
+/// after a restart.
 #[test]
 fn transaction_marker_has_no_sequence() {
     let all: Vec<_> =

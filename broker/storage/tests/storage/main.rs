@@ -1,5 +1,5 @@
-//! Proves that the log keeps and returns exactly what it acknowledged, on every disk and after every crash. Each module
-//! says what it proves, and how.
+//! Proves that the log keeps and returns exactly what it acknowledged, on every disk and after
+//! every crash. Each module says what it proves, and how.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -1,8 +1,9 @@
-//! Proves that the log behaves like a plain `Vec` of batches: thousands of random steps (append, read, roll, sync,
-//! truncate, delete, retention, reopening with and without a clean stop, damaged index files) on the real file system
-//! and on the simulated disk, each compared with the model.
+//! Proves that the log behaves like a plain `Vec` of batches: thousands of random steps (append,
+//! read, roll, sync, truncate, delete, retention, reopening with and without a clean stop, damaged
+//! index files) on the real file system and on the simulated disk, each compared with the model.
 //!
-//! `SEED=7 cargo test -p thalweg-storage --test storage model::` replays one seed, `N=…` sets the number of seeds.
+//! `SEED=7 cargo test -p thalweg-storage --test storage model::` replays one seed, `N=…` sets the
+//! number of seeds.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -93,7 +94,8 @@ impl Bench {
         let partition = TopicPartition::new(topic, PartitionIndex::new(0));
         let metadata = PartitionMetadata { topic, name: "events".to_owned() };
         let options = LogOptions {
-            // Small segments roll all the time. Large ones have so many index entries that some are in the files.
+            // Small segments roll all the time. Large ones have so many index entries that some are
+            // in the files.
             segment_bytes: *random.choice(&[3_000, 12_000, 12_000, 400_000]).unwrap(),
             segment_ms: 50_000,
             index_interval_bytes: *random.choice(&[0, 300, 4096]).unwrap(),
@@ -500,7 +502,8 @@ impl Bench {
         self.reopen(&checkpointed, true);
     }
 
-    /// Kills the process and opens the log again. All data is still in the page cache or was synced.
+    /// Kills the process and opens the log again. All data is still in the page cache or was
+    /// synced.
     fn reopen_after_kill(&mut self) {
         let recovery_point = self.reader().synced_end();
         let checkpointed = self.checkpointed(recovery_point, false);

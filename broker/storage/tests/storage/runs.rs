@@ -7,7 +7,8 @@ use thalweg_storage::{Appended, CheckedBatch, LogOptions};
 
 use crate::transactions::bench::{Bench, NOW, pair, plain, transactional};
 
-/// Batches of two producers, with duplicates, gaps, fenced epochs and transactional batches among them.
+/// Batches of two producers, with duplicates, gaps, fenced epochs and transactional batches among
+/// them.
 fn random_batches(rng: &mut Rng) -> Vec<CheckedBatch> {
     let mut next_sequences = [0, 0];
     let batch = |_| {

@@ -1,5 +1,6 @@
-//! Proves that a lack of descriptors or inodes passes without a trace. One workload creates, rolls, journals, truncates,
-//! compacts, deletes and restarts a log. It runs with every open failing, and with the inodes ending at every creation in turn.
+//! Proves that a lack of descriptors or inodes passes without a trace. One workload creates, rolls,
+//! journals, truncates, compacts, deletes and restarts a log. It runs with every open failing, and
+//! with the inodes ending at every creation in turn.
 
 use std::error::Error;
 use std::path::Path;

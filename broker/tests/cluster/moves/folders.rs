@@ -1,4 +1,5 @@
-//! The folders that moves and rebuilds leave behind: deleted if the partition has their records, and otherwise kept.
+//! The folders that moves and rebuilds leave behind: deleted if the partition has their records,
+//! and otherwise kept.
 
 use thalweg_broker::StoppedBroker;
 use thalweg_broker::config::BrokerConfig;
@@ -11,7 +12,8 @@ use crate::recovery::recover;
 use crate::support::{Cluster, within};
 
 impl Scene {
-    /// Returns once a broker has had the time to delete folders. It deletes those of topics first, so it takes two topics.
+    /// Returns once a broker has had the time to delete folders. It deletes those of topics first,
+    /// so it takes two topics.
     async fn let_delete(&self, broker: u16) {
         let admin = self.cluster.client_of(broker).admin();
         for name in ["passing-1", "passing-2"] {
@@ -119,7 +121,8 @@ async fn rebuild_in_place_keeps_the_old_files() {
     let second = first.with_extension("second");
     let with = |cluster: &Cluster, data_dirs| BrokerConfig { data_dirs, ..cluster.config(2) };
     cluster.start_with(2, with(&cluster, vec![first.clone(), second.clone()]));
-    // The first directory has the metadata, and must stay. It gets this topic, so that the second one gets the next.
+    // The first directory has the metadata, and must stay. It gets this topic, so that the second
+    // one gets the next.
     let filler = NewTopic::new("filler").partitions(1).replication_factor(2);
     within(cluster.client().admin().create_topic(filler)).await.unwrap();
     until("both replicas have directories", || {

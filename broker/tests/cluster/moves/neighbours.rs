@@ -1,4 +1,5 @@
-//! Moves of the partitions that have more state than their records: those of a queue, the schemas, and a mirror.
+//! Moves of the partitions that have more state than their records: those of a queue, the schemas,
+//! and a mirror.
 
 use std::time::Duration;
 
@@ -89,7 +90,8 @@ async fn registry_moves_with_its_topic() {
     assert_eq!(register("second", "\"long\"").await, 2, "a move loses nothing, so it skips no id");
 }
 
-/// The target starts over behind the only record of an open transaction, and must still abort that transaction.
+/// The target starts over behind the only record of an open transaction, and must still abort that
+/// transaction.
 #[tokio::test]
 async fn moved_mirror_is_continued_and_sealed() {
     let scene = Scene::start(2, &[1]).await;

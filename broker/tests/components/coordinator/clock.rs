@@ -11,8 +11,8 @@ use thalweg_protocol::TimestampMs;
 struct Faults {
     /// Blocks calls for the monotonic time on control threads.
     holds_control: bool,
-    /// Blocks the next call for the wall-clock time on a data thread, which a writer makes before it appends. Other writers
-    /// continue.
+    /// Blocks the next call for the wall-clock time on a data thread, which a writer makes before
+    /// it appends. Other writers continue.
     holds_writer: bool,
     /// The number of calls for the wall-clock time on control threads that will panic.
     panics: usize,

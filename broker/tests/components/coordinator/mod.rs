@@ -1,8 +1,8 @@
-//! Tests the coordinator around its pure core: a shard that cannot be written, a late previous writer, a panicking
-//! worker, and a suspended broker.
+//! Tests the coordinator around its pure core: a shard that cannot be written, a late previous
+//! writer, a panicking worker, and a suspended broker.
 //!
-//! One shard on the simulated disk, with the real metadata, log, flusher and runtimes, and a clock that can block and
-//! panic. So each fault happens at a defined point, and the tests wait for it.
+//! One shard on the simulated disk, with the real metadata, log, flusher and runtimes, and a clock
+//! that can block and panic. So each fault happens at a defined point, and the tests wait for it.
 
 mod clock;
 mod defects;

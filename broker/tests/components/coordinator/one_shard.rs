@@ -188,7 +188,8 @@ impl OneShard {
         shard
     }
 
-    /// Starts the coordinator of another broker, which leads nothing and calls this broker through `peers`.
+    /// Starts the coordinator of another broker, which leads nothing and calls this broker through
+    /// `peers`.
     pub fn other_broker(&self, peers: Arc<dyn CallShards>) -> Coordinator {
         let config = BrokerConfig { node_id: Some(BrokerId::new(2)), ..BrokerConfig::default() };
         let metrics = Metrics::new(&config);

@@ -55,7 +55,8 @@ fn unconfirmed_appends_survive_a_reload() {
     assert_eq!((shard.committed().unwrap(), shard.logged()), (3, 3));
 }
 
-/// Otherwise a writer from before the reload could append records that are in the log, but not in the loaded state.
+/// Otherwise a writer from before the reload could append records that are in the log, but not in
+/// the loaded state.
 #[test]
 pub fn reload_waits_for_the_previous_writer() {
     let shard = OneShard::start();
@@ -71,8 +72,8 @@ pub fn reload_waits_for_the_previous_writer() {
     assert!(shard.end(first).is_err());
     until_blocking("the reload begins", || shard.metric(RELOADS) >= 1.0);
     shard.let_sync();
-    // With the planted defect, the shard is loaded now, without the records of the blocked writer. Without it, the
-    // shard must not be loaded, so check that for a short time.
+    // With the planted defect, the shard is loaded now, without the records of the blocked writer.
+    // Without it, the shard must not be loaded, so check that for a short time.
     let clock = SystemClock::new();
     let is_planted = planted(Defect::ReadBesideWriter);
     let a_while = if is_planted { PATIENCE } else { Duration::from_millis(300) };
@@ -92,8 +93,8 @@ pub fn reload_waits_for_the_previous_writer() {
 fn panicked_worker_reloads_the_log() {
     let shard = OneShard::start();
     shard.commit(1).unwrap();
-    // The panic may hit a check of the sessions before this commit arrives, so try several times. A worker is restarted
-    // five times in ten minutes.
+    // The panic may hit a check of the sessions before this commit arrives, so try several times. A
+    // worker is restarted five times in ten minutes.
     let (mut last, mut panics) = (1, 0);
     let refused = (0..4).find_map(|_| {
         shard.clock.panic_times(1);
@@ -171,8 +172,8 @@ fn list_names_the_missing_shard() {
     assert_eq!(missing, [(other, ErrorCode::CoordinatorLoading)]);
 }
 
-/// After a broker was suspended for longer than a session, its first check must not fence every member: their
-/// heartbeats are still in its queue.
+/// After a broker was suspended for longer than a session, its first check must not fence every
+/// member: their heartbeats are still in its queue.
 #[test]
 pub fn suspended_broker_fences_no_member() {
     let shard = OneShard::start();

@@ -1,4 +1,5 @@
-//! The driver of transactions: when markers leave, when they count as confirmed, and which offsets are orphans.
+//! The driver of transactions: when markers leave, when they count as confirmed, and which offsets
+//! are orphans.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -133,7 +134,8 @@ fn uncommitted_marker_holds_only_its_own_id() {
     assert_eq!(markers(&shard), 1);
 }
 
-/// A connection on which nothing arrives. Like a real connection, it is replaced once a call has timed out.
+/// A connection on which nothing arrives. Like a real connection, it is replaced once a call has
+/// timed out.
 #[derive(Debug)]
 struct SilentConnection {
     called: Coordinator,
@@ -159,7 +161,8 @@ impl CallShards for SilentConnection {
     }
 }
 
-/// The coordinator's machine may vanish without closing its connections, and return with another address.
+/// The coordinator's machine may vanish without closing its connections, and return with another
+/// address.
 #[test]
 fn permit_replaces_a_silent_connection() {
     let shard = OneShard::start();

@@ -1,9 +1,11 @@
-//! Tests all interleavings in which a log's writer, its flusher and a truncation exchange the log's ends.
+//! Tests all interleavings in which a log's writer, its flusher and a truncation exchange the log's
+//! ends.
 //!
-//! The relevant source files are compiled here a second time with loom's atomics and locks instead of the standard
-//! library's. Loom then runs each small scenario in every order that the memory model allows, with a limit on the
-//! number of preemptions. Compiled a third time with every memory ordering weakened to `Relaxed`, the same scenario
-//! must fail. This proves that the orderings are needed, and that a missing one is detected.
+//! The relevant source files are compiled here a second time with loom's atomics and locks instead
+//! of the standard library's. Loom then runs each small scenario in every order that the memory
+//! model allows, with a limit on the number of preemptions. Compiled a third time with every memory
+//! ordering weakened to `Relaxed`, the same scenario must fail. This proves that the orderings are
+//! needed, and that a missing one is detected.
 #![allow(
     dead_code,
     clippy::duplicate_mod,

@@ -11,7 +11,8 @@ use super::ends::LogEnds;
 use super::extent::Extent;
 use super::names::FolderNames;
 
-/// A log with records of one byte each, its file in the page cache and on disk, and the flusher's queue.
+/// A log with records of one byte each, its file in the page cache and on disk, and the flusher's
+/// queue.
 struct Log {
     announced: Announced,
     ends: LogEnds,

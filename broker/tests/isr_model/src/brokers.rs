@@ -1,4 +1,5 @@
-//! Three brokers, sets of them, and values for each. Their numbers are interchangeable: see [`Renumbering`].
+//! Three brokers, sets of them, and values for each. Their numbers are interchangeable: see
+//! [`Renumbering`].
 
 use std::fmt;
 use std::ops::{Index, IndexMut};
@@ -109,8 +110,8 @@ impl<T> IndexMut<BrokerId> for PerBroker<T> {
     }
 }
 
-/// A new number for each broker. States that differ only in these numbers have equivalent successors, so the search
-/// visits only one of them.
+/// A new number for each broker. States that differ only in these numbers have equivalent
+/// successors, so the search visits only one of them.
 pub type Renumbering = PerBroker<BrokerId>;
 
 pub const RENUMBERINGS: [Renumbering; 6] = {

@@ -1,5 +1,5 @@
-//! Steps of the controller: elections, fencing, registration, and responses to ISR requests. Its decisions are atomic
-//! and final.
+//! Steps of the controller: elections, fencing, registration, and responses to ISR requests. Its
+//! decisions are atomic and final.
 
 use crate::brokers::{BrokerId, Brokers};
 use crate::log::Records;
@@ -42,8 +42,8 @@ impl Model {
         }
     }
 
-    /// Elects any live member of the ISR, or else an eligible replica, which becomes the only member. Recovering
-    /// replicas come last.
+    /// Elects any live member of the ISR, or else an eligible replica, which becomes the only
+    /// member. Recovering replicas come last.
     fn elect(&self, state: &State, next: Next<'_>) {
         let Image { isr, eligible, recovering, fenced, .. } = state.image;
         let groups = [
@@ -93,8 +93,8 @@ impl Model {
         }
     }
 
-    /// Elects the unclean replica that kept the most records, once every replica with the end of the log has lost
-    /// power.
+    /// Elects the unclean replica that kept the most records, once every replica with the end of
+    /// the log has lost power.
     fn elect_unclean(&self, state: &State, next: Next<'_>) {
         let image = &state.image;
         let is_waiting = image.unclean.without(image.fenced) != image.unclean;
@@ -208,8 +208,8 @@ impl Model {
     }
 
     pub fn register(&self, after: &mut State, broker: BrokerId) {
-        // Where disks keep what they have synced, any electable replica may lead, which includes the one that a comparison
-        // chooses.
+        // Where disks keep what they have synced, any electable replica may lead, which includes
+        // the one that a comparison chooses.
         let Budget { lost_tails, old_copies, .. } = self.scenario.budget;
         let image = &mut after.image;
         if lost_tails + old_copies > 0 && image.isr.or(image.eligible).has(broker) {
@@ -260,10 +260,11 @@ impl Model {
         }
     }
 
-    /// Excludes records from the check after a power failure of all replicas that had them, for which a `replicated`
-    /// topic guarantees nothing. Records that no unclean replica kept may be missing, even if a former leader
-    /// acknowledges them only now. Not excused are records that another replica kept but the new leader lacks, nor those that
-    /// a replica had synced before it joined the ISR.
+    /// Excludes records from the check after a power failure of all replicas that had them, for
+    /// which a `replicated` topic guarantees nothing. Records that no unclean replica kept may be
+    /// missing, even if a former leader acknowledges them only now. Not excused are records that
+    /// another replica kept but the new leader lacks, nor those that a replica had synced before it
+    /// joined the ISR.
     fn excuse_losses(&self, state: &mut State) {
         let unclean = state.image.unclean.iter().map(|broker| &state.brokers[broker]);
         let needed = unclean.map(|it| it.log.records().or(it.joined_with));
@@ -272,7 +273,8 @@ impl Model {
         state.excused = state.excused.or(appended.without(needed));
     }
 
-    /// Changes the ISR. A replica that leaves an ISR below the minimum, or without a leader, lacks no committed record.
+    /// Changes the ISR. A replica that leaves an ISR below the minimum, or without a leader, lacks
+    /// no committed record.
     fn change_isr(&self, state: &mut State, isr: Brokers) {
         let image = &mut state.image;
         if isr.len() < image.min_insync || image.leader.is_none() {

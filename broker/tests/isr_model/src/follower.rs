@@ -27,8 +27,8 @@ impl Model {
         }
     }
 
-    /// The first fetch of an epoch, together with the image that causes it, because the follower has no effect before
-    /// this fetch.
+    /// The first fetch of an epoch, together with the image that causes it, because the follower
+    /// has no effect before this fetch.
     fn follow(&self, state: &State, leader: BrokerId, follower: BrokerId, next: Next<'_>) {
         let Role::Leader(leadership) = &state.brokers[leader].role else { return };
         let role = Role::Follower { leader, epoch: leadership.epoch };

@@ -1,6 +1,7 @@
 //! The log of one replica: at most three records, each with the epoch in which it was appended.
 
-/// Offsets, numbers of records and epochs are very small, so one byte each keeps many states in memory.
+/// Offsets, numbers of records and epochs are very small, so one byte each keeps many states in
+/// memory.
 pub type Offset = u8;
 pub type Epoch = u8;
 
@@ -10,7 +11,8 @@ const RECORDS_MAX: usize = 3;
 struct Record {
     /// 0 if there is no record.
     epoch: Epoch,
-    /// Identifies the record. If a rule is missing, two logs may have different records with the same epoch and offset.
+    /// Identifies the record. If a rule is missing, two logs may have different records with the
+    /// same epoch and offset.
     number: u8,
 }
 
@@ -62,7 +64,8 @@ impl Log {
         self.0.iter().map(|record| record.epoch).max().unwrap_or_default()
     }
 
-    /// The offset up to which both logs have the same epochs, which is all that brokers can compare.
+    /// The offset up to which both logs have the same epochs, which is all that brokers can
+    /// compare.
     pub fn same_epochs_until(&self, other: &Self) -> Offset {
         self.first(|record, offset| record.epoch == 0 || record.epoch != other.0[offset].epoch)
     }

@@ -1,6 +1,8 @@
-//! Steps of a move of replicas: the controller starts, redirects and finishes it, and a broker deletes a removed replica.
+//! Steps of a move of replicas: the controller starts, redirects and finishes it, and a broker
+//! deletes a removed replica.
 //!
-//! The model finishes a move under fewer conditions than the broker does: it does not wait for all new replicas.
+//! The model finishes a move under fewer conditions than the broker does: it does not wait for all
+//! new replicas.
 
 use crate::brokers::{BrokerId, Brokers};
 use crate::rules::Rule;
@@ -18,7 +20,8 @@ impl Model {
         }
     }
 
-    /// Starts a move to any set of brokers, or gives the current move another target, which includes its cancellation.
+    /// Starts a move to any set of brokers, or gives the current move another target, which
+    /// includes its cancellation.
     fn start_move(&self, mut before: State, next: Next<'_>) {
         before.left.reassignments -= 1;
         let Image { leader, replicas, moving, min_insync, .. } = before.image;

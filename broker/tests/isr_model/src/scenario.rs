@@ -22,16 +22,18 @@ pub struct Budget {
     pub kills: u8,
     /// The disk of a stopped broker is replaced with an empty one.
     pub new_disks: u8,
-    /// The disk of a stopped broker loses the end of its log, even synced records, with or without a trace.
+    /// The disk of a stopped broker loses the end of its log, even synced records, with or without
+    /// a trace.
     pub lost_tails: u8,
     /// The disk of a stopped broker is replaced with a copy that was taken since its last start.
     pub old_copies: u8,
     /// The controller fences a live broker, for example because of a slow network.
     pub fences: u8,
-    /// The controller moves the leadership to another member of the ISR, for example before a shutdown.
+    /// The controller moves the leadership to another member of the ISR, for example before a
+    /// shutdown.
     pub moves: u8,
-    /// A follower deletes its log and fetches everything again, for example because it was offline for too long in a
-    /// compacted topic.
+    /// A follower deletes its log and fetches everything again, for example because it was offline
+    /// for too long in a compacted topic.
     pub start_overs: u8,
     /// A follower's report arrives late.
     pub late_reports: u8,
@@ -51,7 +53,8 @@ pub struct Scenario {
     /// `min.insync.replicas` at the start.
     pub min_insync: u32,
     pub budget: Budget,
-    /// Whether a leader may delay its high watermark, as it does for a follower that is about to join the ISR.
+    /// Whether a leader may delay its high watermark, as it does for a follower that is about to
+    /// join the ISR.
     pub commits_may_wait: bool,
 }
 

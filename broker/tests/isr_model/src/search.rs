@@ -1,4 +1,5 @@
-//! Breadth-first search over all states of a scenario. The first failure that it finds has a shortest schedule.
+//! Breadth-first search over all states of a scenario. The first failure that it finds has a
+//! shortest schedule.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -11,8 +12,8 @@ use crate::scenario::Scenario;
 use crate::state::{Failure, State};
 use crate::steps::Model;
 
-/// A hash that is equal for all states that differ only in the numbers of their brokers. Two other states collide in
-/// less than one of ten thousand searches of fifty million states.
+/// A hash that is equal for all states that differ only in the numbers of their brokers. Two other
+/// states collide in less than one of ten thousand searches of fifty million states.
 type Fingerprint = u64;
 
 /// Maps each visited state to its predecessor. Only the fingerprints are stored.
@@ -72,8 +73,8 @@ pub fn search(left_out: Option<Rule>, scenario: Scenario, states_max: usize) -> 
     Found { states: seen.len(), steps, is_complete: reached.is_empty(), failure: None }
 }
 
-/// The schedule from the start to the state `last`. Follows the fingerprints backwards, then repeats the steps between
-/// them.
+/// The schedule from the start to the state `last`. Follows the fingerprints backwards, then
+/// repeats the steps between them.
 fn schedule(model: &Model, start: &State, seen: &Seen, last: Fingerprint) -> String {
     let mut path = vec![last];
     while let Some(from) = path.last().and_then(|at| seen.get(at)).filter(|it| !path.contains(it)) {
@@ -94,7 +95,8 @@ fn schedule(model: &Model, start: &State, seen: &Seen, last: Fingerprint) -> Str
     schedule
 }
 
-/// Sorts the brokers by their own state first, so that only equal ones must be tried in every order.
+/// Sorts the brokers by their own state first, so that only equal ones must be tried in every
+/// order.
 fn fingerprint(state: &State) -> Fingerprint {
     let alone = PerBroker(BrokerId::ALL.map(|id| {
         let (image, broker) = (&state.image, &state.brokers[id]);

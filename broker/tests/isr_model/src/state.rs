@@ -1,5 +1,5 @@
-//! The state of the model: the controller's image, the brokers, the requests between them, and the acknowledged
-//! records.
+//! The state of the model: the controller's image, the brokers, the requests between them, and the
+//! acknowledged records.
 
 use crate::brokers::{BrokerId, Brokers, PerBroker, Renumber, Renumbering};
 use crate::log::{Epoch, Log, Offset, Records};
@@ -43,7 +43,8 @@ pub struct Image {
     pub eligible: Brokers,
     /// Replicas of a `replicated` topic that may have lost the end of their log.
     pub unclean: Brokers,
-    /// Replicas that were electable when their brokers started, and have neither led nor joined the ISR since.
+    /// Replicas that were electable when their brokers started, and have neither led nor joined the
+    /// ISR since.
     pub recovering: Brokers,
     /// The last epoch and the log end that each recovering replica has reported.
     pub ends: PerBroker<Option<(Epoch, Offset)>>,
@@ -86,10 +87,11 @@ pub struct Broker {
     pub disk: Log,
     /// A copy of the log from this start, which may replace the disk.
     pub copy: Option<Log>,
-    /// The end of the log that counts as synced although this process has not synced it: see `Rule::KillNeedsNewSync`.
+    /// The end of the log that counts as synced although this process has not synced it: see
+    /// `Rule::KillNeedsNewSync`.
     pub presumed_synced: Offset,
-    /// The acknowledged records of a `replicated` topic that it must have synced before it was last proposed for the ISR. A
-    /// power failure does not excuse their loss.
+    /// The acknowledged records of a `replicated` topic that it must have synced before it was last
+    /// proposed for the ISR. A power failure does not excuse their loss.
     pub joined_with: Records,
     /// Used only without `Rule::TruncationByEpoch`. With the rule, a follower does not need it.
     pub high_watermark: Offset,
@@ -122,7 +124,8 @@ pub struct Leadership {
     pub proposed_isr: Option<Brokers>,
     /// `None` for a follower whose history was not compared in this epoch.
     pub followers: PerBroker<Option<Progress>>,
-    /// For each known follower outside the ISR of a `replicated` topic, the end of the records that it must sync to join.
+    /// For each known follower outside the ISR of a `replicated` topic, the end of the records that
+    /// it must sync to join.
     pub to_sync: PerBroker<Option<Offset>>,
 }
 
@@ -143,7 +146,8 @@ impl Progress {
     }
 }
 
-/// A request always contains the newest partition epoch, because an image with a newer one makes it stale.
+/// A request always contains the newest partition epoch, because an image with a newer one makes it
+/// stale.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct IsrRequest {
     pub isr: Brokers,
@@ -203,7 +207,8 @@ impl State {
         lost.or(self.has_stopped_writes.then_some(Failure::StoppedWrites))
     }
 
-    /// Whether the leader of the newest epoch lacks an acknowledged record, which can therefore never be read again.
+    /// Whether the leader of the newest epoch lacks an acknowledged record, which can therefore
+    /// never be read again.
     fn has_lost_a_record(&self) -> bool {
         self.image.leader.is_some_and(|leader| {
             let Broker { role, log, .. } = &self.brokers[leader];

@@ -1,5 +1,5 @@
-//! The possible successors of a state: faults, syncs and images here, the others in `controller`, `reassignment`,
-//! `leader` and `follower`.
+//! The possible successors of a state: faults, syncs and images here, the others in `controller`,
+//! `reassignment`, `leader` and `follower`.
 
 use std::fmt::Arguments;
 
@@ -121,8 +121,9 @@ impl Model {
         has_replica && (state.is_registered(broker) || !self.keeps(Rule::RoleNeedsRegistration))
     }
 
-    /// Passes the newest image to the leader in it. An older image that arrives late has no effect that it could not
-    /// have had in time. A follower receives an image with its first fetch, and a former leader needs none.
+    /// Passes the newest image to the leader in it. An older image that arrives late has no effect
+    /// that it could not have had in time. A follower receives an image with its first fetch, and a
+    /// former leader needs none.
     fn take_image(&self, state: &State, broker: BrokerId, next: Next<'_>) {
         let (image, mut after) = (&state.image, *state);
         if image.leader != Some(broker) || !self.may_take_role(state, broker) {

@@ -144,7 +144,8 @@ async fn invalid_and_repeated_names_of_topics() {
     assert_eq!(described.error_code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
 }
 
-/// The default of `limits.answer_bytes_max` has as many bytes for each of 20,000 topics as 1 MiB has for each of 313.
+/// The default of `limits.answer_bytes_max` has as many bytes for each of 20,000 topics as 1 MiB
+/// has for each of 313.
 #[tokio::test]
 async fn documentation_yields_to_the_settings_of_many_topics() {
     let fixture = Fixture::start_with(|config| config.limits.answer_bytes_max = ByteSize::mib(1));

@@ -10,7 +10,8 @@ const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 
 impl Cluster {
-    /// Asks for elections in these partitions of "events", or in all. Returns the index and the code of each result.
+    /// Asks for elections in these partitions of "events", or in all. Returns the index and the
+    /// code of each result.
     async fn elect(&mut self, election_type: i8, named: Option<&[i32]>) -> Vec<(i32, ErrorCode)> {
         let topic_partitions = named.map(|indexes| {
             let partitions = indexes.iter().copied().map(PartitionIndex::new).collect();

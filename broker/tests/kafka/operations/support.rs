@@ -22,7 +22,8 @@ use crate::support::Fixture;
 pub const FIRST: PartitionIndex = PartitionIndex::new(0);
 
 pub struct Cluster {
-    /// Brokers 2 and up. They are dropped first, because they send the controller a request when they stop.
+    /// Brokers 2 and up. They are dropped first, because they send the controller a request when
+    /// they stop.
     others: Vec<Fixture>,
     pub controller: Fixture,
     /// Connected to the controller.

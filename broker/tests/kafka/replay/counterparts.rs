@@ -1,7 +1,7 @@
 //! Values that each broker chooses itself, such as the ids of topics and members.
 //!
-//! The first response that contains such a value pairs Kafka's with ours. From then on ours is sent instead of Kafka's, and
-//! expected in its place.
+//! The first response that contains such a value pairs Kafka's with ours. From then on ours is sent
+//! instead of Kafka's, and expected in its place.
 
 use bytes::Bytes;
 

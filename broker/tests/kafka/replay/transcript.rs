@@ -1,7 +1,8 @@
 //! The files that `make kafka-record` writes: the frames between one client and Kafka.
 //!
-//! The first line has the client, and the time of the recording in milliseconds since 1970. Each other line has the number of a
-//! connection, `>` for a request, `<` for a response or `x` for the end of the connection, and the frame without its length.
+//! The first line has the client, and the time of the recording in milliseconds since 1970. Each
+//! other line has the number of a connection, `>` for a request, `<` for a response or `x` for the
+//! end of the connection, and the frame without its length.
 
 use std::path::Path;
 

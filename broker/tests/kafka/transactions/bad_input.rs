@@ -1,4 +1,5 @@
-//! Requests that are refused. Each gets the code that clients of its version handle, and none adds a committed record.
+//! Requests that are refused. Each gets the code that clients of its version handle, and none adds
+//! a committed record.
 
 use thalweg_broker::base::Millis;
 use thalweg_protocol::Sequence;

@@ -1,4 +1,5 @@
-//! Transactions, as producers with the older protocol and with that of KIP-890 run them, and as consumers and tools see them.
+//! Transactions, as producers with the older protocol and with that of KIP-890 run them, and as
+//! consumers and tools see them.
 
 mod bad_input;
 mod brokers;

@@ -103,7 +103,8 @@ async fn only_a_current_member_sends_offsets() {
     }
 }
 
-/// Consumers of the newer group protocol have a member id even if they assign partitions to themselves.
+/// Consumers of the newer group protocol have a member id even if they assign partitions to
+/// themselves.
 #[tokio::test]
 async fn group_without_members_takes_any_member_id() {
     let fixture = start().await;
@@ -117,7 +118,8 @@ async fn group_without_members_takes_any_member_id() {
     }
 }
 
-/// An offset commit has no sequence, so only its connection shows that the producer has given it up.
+/// An offset commit has no sequence, so only its connection shows that the producer has given it
+/// up.
 #[tokio::test]
 async fn late_offset_does_not_replace_a_newer_one() {
     let fixture = start().await;

@@ -26,7 +26,8 @@ impl KafkaClient {
         fetched
     }
 
-    /// Waits until all transactions in the partition have their markers, and returns the committed values.
+    /// Waits until all transactions in the partition have their markers, and returns the committed
+    /// values.
     pub async fn read_committed(&mut self, partition: i32) -> Vec<String> {
         let fetched = until_async("no transaction is open", async || {
             let fetched = self.fetch_committed(partition).await;
@@ -36,7 +37,8 @@ impl KafkaClient {
     }
 }
 
-/// Skips markers and aborted batches. Like kafkajs, it relies on the order of the aborted transactions.
+/// Skips markers and aborted batches. Like kafkajs, it relies on the order of the aborted
+/// transactions.
 pub fn committed_values(fetched: &FetchedPartition) -> Vec<String> {
     let mut aborted = fetched.aborted_transactions.as_ref().unwrap().iter().peekable();
     let (mut skipped, mut values) = (HashSet::new(), Vec::new());

@@ -164,8 +164,8 @@ async fn reset_with_active_members_is_refused() {
     assert!(described.len() == 2 && described.iter().all(unknown), "{described:?}");
 }
 
-/// Uses more names than all shards have places in their queues. Each must be answered, and none refused because of the
-/// others.
+/// Uses more names than all shards have places in their queues. Each must be answered, and none
+/// refused because of the others.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn descriptions_of_many_groups_are_batched() {
     let broker = broker();
@@ -195,7 +195,8 @@ async fn commit_before_a_partition_is_revoked() {
             collected += 1;
         }
     }
-    // The second member joins, and gets no partition before the first one has committed and polled again.
+    // The second member joins, and gets no partition before the first one has committed and polled
+    // again.
     let joining = tokio::spawn(subscribed(&client, &["events"]).build());
     let revoked = loop {
         let event = within(one.next_event()).await.unwrap().unwrap();

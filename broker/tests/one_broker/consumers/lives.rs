@@ -173,8 +173,9 @@ async fn coordinator_restart_keeps_members_and_offsets() {
     assert!(described.members.iter().any(|member| member.member == one.id));
 }
 
-/// When the coordinator returns, it still has the members in the group. With new ids they would have to wait for the
-/// end of their old sessions, and a static member would get the error that its instance is in use.
+/// When the coordinator returns, it still has the members in the group. With new ids they would
+/// have to wait for the end of their old sessions, and a static member would get the error that its
+/// instance is in use.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rejoin_after_outage_longer_than_session() {
     let mut broker = broker();
@@ -223,7 +224,8 @@ async fn slow_processing_is_limited_by_the_guard() {
         .unwrap();
     within(consumer.next()).await.unwrap().unwrap();
     let id = consumer.member_id().unwrap();
-    // The application polls no record, first for longer than a session, then for longer than the maximum poll interval.
+    // The application polls no record, first for longer than a session, then for longer than the
+    // maximum poll interval.
     until("the guard", || {
         let overdue = |event: &GroupEvent| matches!(event, GroupEvent::PollOverdue { .. });
         let lost = |event: &GroupEvent| matches!(event, GroupEvent::Lost { .. });

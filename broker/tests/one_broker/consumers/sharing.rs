@@ -1,5 +1,5 @@
-//! Members joining and leaving, and growing topics: the ownership of partitions, and that no record is read twice or
-//! skipped.
+//! Members joining and leaving, and growing topics: the ownership of partitions, and that no record
+//! is read twice or skipped.
 
 use thalweg_client::{AlterTopic, GroupEvent, GroupState};
 use thalweg_harness::{until, until_async};

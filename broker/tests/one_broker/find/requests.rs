@@ -45,7 +45,8 @@ async fn limits_split_a_search_without_losing_a_hit() {
     let setup = with_records(1_200).await;
     let all = || setup.request(RecordFilter::new());
     let expected: Vec<i64> = (0..1_200).rev().collect();
-    // Each case has the most hits that its limit allows in a page. The last limit is the broker's own.
+    // Each case has the most hits that its limit allows in a page. The last limit is the broker's
+    // own.
     let cases = [
         (FindRecordsRequest { hits_max: 77, ..all() }, 77),
         (FindRecordsRequest { bytes_max: 0, ..all() }, 300),

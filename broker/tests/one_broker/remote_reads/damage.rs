@@ -104,7 +104,8 @@ async fn doubted_transaction_is_not_shown_as_committed() {
         }
     })
     .await;
-    // The transaction is open again, until its coordinator or the search for orphans appends a marker.
+    // The transaction is open again, until its coordinator or the search for orphans appends a
+    // marker.
     let is_doubted = async || site.fetch(0).await.error_code == ErrorCode::CORRUPT_MESSAGE;
     until_async("the second marker", is_doubted).await;
     site.set("remote.log.copy.disable", "false").await;

@@ -81,7 +81,8 @@ async fn aborted_records_stay_hidden_at_every_seam() {
     let ends_at = async |end| {
         until_async("the marker is written", async || site.list(OLD, -1).await.0 == end).await;
     };
-    // The second transaction is open at offset 1, so the first object ends inside the aborted transaction.
+    // The second transaction is open at offset 1, so the first object ends inside the aborted
+    // transaction.
     let (mut first, mut second) = (aborts.begin().await.unwrap(), commits.begin().await.unwrap());
     send(&mut first).await;
     send(&mut second).await;
@@ -170,7 +171,8 @@ async fn slow_consumers_share_a_bounded_cache() {
     let site = Site::with_folder(1).await;
     publish(&site.producer().await, OLD, 0, &numbered(&"x".repeat(100_000), 80)).await;
     site.evict(RECORDS).await;
-    // Each consumer begins elsewhere, and takes its responses only after all others have sent their requests.
+    // Each consumer begins elsewhere, and takes its responses only after all others have sent their
+    // requests.
     let mut consumers = Vec::new();
     for index in 0..16 {
         consumers.push((site.connect().await, index * 5));

@@ -53,7 +53,8 @@ async fn backlog_keeps_key_order_through_outage_and_election() {
 
     site.restart(|site| site.mock().set_fault(Fault::Hang)).await;
     send(&site, &["a4", "c1"]).await;
-    // The records of the first two keys wait for the store, and hold back the local record of the first key.
+    // The records of the first two keys wait for the store, and hold back the local record of the
+    // first key.
     decide(&site, &take(&site, &[6]).await, Verdict::Accept).await;
     assert!(site.metric("thalweg_store_cache_misses_total").await > 0.0);
 

@@ -77,7 +77,8 @@ impl Site {
         self.client.admin().alter_topic(AlterTopic::new(OLD).set(key, value)).await.unwrap();
     }
 
-    /// Waits until a catalog has the offsets of each partition below `end`. Later records get an object of their own.
+    /// Waits until a catalog has the offsets of each partition below `end`. Later records get an
+    /// object of their own.
     pub async fn saved(&self, end: i64) {
         until_async("the records are saved", async || {
             let tiers = self.client.admin().describe_tiers(OLD).await.unwrap_or_default();
@@ -86,7 +87,8 @@ impl Site {
         .await;
     }
 
-    /// Waits until only the store has the offsets of each partition below `end`. Later records stay on the disk.
+    /// Waits until only the store has the offsets of each partition below `end`. Later records stay
+    /// on the disk.
     pub async fn evict(&self, end: i64) {
         self.set("local.retention.ms", "1").await;
         until_async("the records leave the disk", async || {

@@ -1,4 +1,5 @@
-//! Changes of users, ACLs and quotas in a cluster of two brokers, of which the first is the controller.
+//! Changes of users, ACLs and quotas in a cluster of two brokers, of which the first is the
+//! controller.
 
 use thalweg_broker::config::AccessMode;
 use thalweg_client::Client;

@@ -13,7 +13,8 @@ use super::setup::Setup;
 
 const RATE: &str = "producer_byte_rate";
 
-/// An entity such as `user=a client-id`, where a part without a name is the default. A change without a value removes.
+/// An entity such as `user=a client-id`, where a part without a name is the default. A change
+/// without a value removes.
 fn entry(entity: &str, changes: &[(&str, Option<f64>)]) -> AlterEntity {
     let part = |part: &str| {
         let (entity_type, name) =

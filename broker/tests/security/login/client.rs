@@ -1,5 +1,5 @@
-//! The client library against secured brokers: restarts and expired tokens fail no send, and a change of access applies on
-//! all brokers when it returns.
+//! The client library against secured brokers: restarts and expired tokens fail no send, and a
+//! change of access applies on all brokers when it returns.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

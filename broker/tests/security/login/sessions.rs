@@ -29,7 +29,8 @@ async fn expired(broker: &Secured, signer: &TokenSigner) -> Wire {
     wire
 }
 
-/// A connection with the short lifetime of its session in milliseconds. On a slow machine a token may expire before its login.
+/// A connection with the short lifetime of its session in milliseconds. On a slow machine a token
+/// may expire before its login.
 async fn expiring(broker: &Secured, signer: &TokenSigner) -> (Wire, u64) {
     let mut lifetime = Duration::from_millis(200);
     loop {

@@ -103,7 +103,8 @@ enum Adding {
 }
 
 impl Adding {
-    /// Sends the request as the user, for the queue `workers`. Returns whether the request has succeeded.
+    /// Sends the request as the user, for the queue `workers`. Returns whether the request has
+    /// succeeded.
     async fn succeeds(self, setup: &mut Setup, name: &str, topic: TopicId) -> bool {
         let group = "workers".to_owned();
         match self {

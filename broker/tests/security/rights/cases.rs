@@ -1,4 +1,5 @@
-//! Rights beyond single requests: mixed requests, waits, requests that cause others, and the parts of responses.
+//! Rights beyond single requests: mixed requests, waits, requests that cause others, and the parts
+//! of responses.
 
 use thalweg_broker::cluster::OFFSETS_TOPIC;
 use thalweg_broker::config::AccessMode;

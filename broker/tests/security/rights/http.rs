@@ -1,4 +1,5 @@
-//! The matrix for the HTTP port: every route with no right, all other rights, a deny and the exact right.
+//! The matrix for the HTTP port: every route with no right, all other rights, a deny and the exact
+//! right.
 //!
 //! `login/http.rs` covers callers without a login, and the reasons of `/readyz`.
 

@@ -460,7 +460,8 @@ fn access() -> Vec<Row> {
             with!(describe_client_quotas::DescribeClientQuotasRequest {})
         }),
         kafka(&[(AlterConfigs, Cluster)], |_| alter_quota("producer_byte_rate", false)),
-        // This broker has no such quota, so the request has no change from which its right could follow.
+        // This broker has no such quota, so the request has no change from which its right could
+        // follow.
         kafka(&[(AlterConfigs, Cluster)], |_| alter_quota("controller_mutation_rate", true)),
     ]
 }

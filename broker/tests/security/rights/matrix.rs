@@ -1,8 +1,11 @@
-//! Sends every request, in each version, with no right, the exact rights, all other rights, a prefix and a deny.
+//! Sends every request, in each version, with no right, the exact rights, all other rights, a
+//! prefix and a deny.
 //!
-//! In each case, the answer of `thalweg user can` for the rights of the row must be the fate of the request.
+//! In each case, the answer of `thalweg user can` for the rights of the row must be the fate of the
+//! request.
 //!
-//! A refusal has Kafka's code for its resource, changes nothing, and is the same for a missing resource.
+//! A refusal has Kafka's code for its resource, changes nothing, and is the same for a missing
+//! resource.
 
 use thalweg_broker::config::AccessMode;
 use thalweg_protocol::TopicId;
@@ -219,7 +222,8 @@ impl Check<'_> {
         );
     }
 
-    /// Asks as `thalweg user can` does for the rights of the row, and compares that with the fate of the request.
+    /// Asks as `thalweg user can` does for the rights of the row, and compares that with the fate
+    /// of the request.
     async fn check_prediction(&mut self, case: &str, is_permitted: bool) {
         let needs = match self.row.or {
             Some(right) if self.row.is_for_any_topic => vec![right],
@@ -240,7 +244,8 @@ impl Check<'_> {
         self.expect(can == is_permitted, &place);
     }
 
-    /// A forbidden id reveals no name, and a forbidden name reveals neither its id nor its existence.
+    /// A forbidden id reveals no name, and a forbidden name reveals neither its id nor its
+    /// existence.
     async fn check_secrecy(&mut self, version: i16, response: &str, place: &str) {
         if version >= self.row.first_with_id {
             return self.expect(!response.contains(&self.names.topic), place);
@@ -268,7 +273,8 @@ impl Check<'_> {
         }
     }
 
-    /// All that a request could change: the metadata, the log of the topic, the group, and the transactional id.
+    /// All that a request could change: the metadata, the log of the topic, the group, and the
+    /// transactional id.
     async fn state(&mut self) -> String {
         let names = Some(vec![self.names.topic.clone()]);
         let topics =

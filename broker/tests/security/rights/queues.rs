@@ -15,7 +15,8 @@ use super::setup::{FIRST, Setup, USER, allow, commit, discard, list_jobs, receiv
 
 const QUEUE: &str = "workers";
 
-/// Creates a topic in the queue. Its job 0 is locked, and its job 1 is finished, which only the entries can tell.
+/// Creates a topic in the queue. Its job 0 is locked, and its job 1 is finished, which only the
+/// entries can tell.
 async fn add_topic(setup: &mut Setup, name: &str) -> TopicId {
     let topic = setup.topic(name).await;
     setup.append(topic).await;

@@ -1,4 +1,5 @@
-//! The rights on subjects: the rows of the matrix for the routes of one topic's subjects, and the routes that follow other rules.
+//! The rights on subjects: the rows of the matrix for the routes of one topic's subjects, and the
+//! routes that follow other rules.
 
 use serde_json::{Value, json};
 use thalweg_broker::config::AccessMode;

@@ -29,7 +29,8 @@ pub const TRANSACTION_TIMEOUT_MS: u32 = 600_000;
 pub struct Setup {
     pub broker: Secured,
     pub admin: Caller,
-    /// The user's connections. They stay open, so each test also shows that new ACLs apply to open connections.
+    /// The user's connections. They stay open, so each test also shows that new ACLs apply to open
+    /// connections.
     pub kafka: Caller,
     pub native: Caller,
 }
@@ -92,7 +93,8 @@ impl Setup {
             .await;
     }
 
-    /// Opens a transaction with this id, to which the group of the same name belongs. Adding a group needs no right on topics.
+    /// Opens a transaction with this id, to which the group of the same name belongs. Adding a
+    /// group needs no right on topics.
     pub async fn begin(&mut self, name: &str) -> ProducerPair {
         let request = init(Some(name.to_owned()));
         let assigned = until_async("the id has a pair", async || self.admin.native(&request).await);
@@ -110,7 +112,8 @@ impl Setup {
 
     /// The details of all changes of a resource so far.
     pub async fn audited_changes(&mut self, resource: &str) -> Vec<String> {
-        // Lines are written in order, so the earlier lines are there once the line of a new topic is.
+        // Lines are written in order, so the earlier lines are there once the line of a new topic
+        // is.
         let last = format!("last-{}", self.broker.audit().len());
         self.topic(&last).await;
         self.broker

@@ -1,4 +1,5 @@
-//! Reports the usage of the broker's disk, and runs the balancer while the broker is the controller.
+//! Reports the usage of the broker's disk, and runs the balancer while the broker is the
+//! controller.
 
 use std::time::Duration;
 
@@ -61,7 +62,8 @@ impl Balancing {
         (self.balancer, self.last_round) = (None, None);
     }
 
-    /// Runs a round if it is due. Its requests travel like any others, so they may arrive late, or at the next controller.
+    /// Runs a round if it is due. Its requests travel like any others, so they may arrive late, or
+    /// at the next controller.
     pub fn run(
         &mut self,
         image: &Image,

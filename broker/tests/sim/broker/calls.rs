@@ -1,4 +1,5 @@
-//! Calls to the controller: numbers them, and matches them with replies, broken connections and timeouts.
+//! Calls to the controller: numbers them, and matches them with replies, broken connections and
+//! timeouts.
 
 use std::time::Duration;
 

@@ -43,8 +43,9 @@ impl Process {
         }
     }
 
-    /// Sends calls to the broker that was named as the controller from now on, or else to the next voter, as real links do.
-    /// Brokers without a vote could name a dead controller to each other forever.
+    /// Sends calls to the broker that was named as the controller from now on, or else to the next
+    /// voter, as real links do. Brokers without a vote could name a dead controller to each other
+    /// forever.
     pub(super) fn look_for_controller(&mut self, named: Option<BrokerId>, brokers: usize) {
         let asked = index_of(self.controller_id);
         let all = (1..=brokers).map(|distance| broker_of((asked + distance) % brokers));
@@ -54,7 +55,8 @@ impl Process {
         self.end_calls(Ending::Disconnected);
     }
 
-    /// Reserves producer ids in clusters with a quorum. Unlike others, this request does harm if it is executed twice.
+    /// Reserves producer ids in clusters with a quorum. Unlike others, this request does harm if it
+    /// is executed twice.
     pub(super) fn reserve_producer_ids(&mut self, interval: Duration) {
         let (now, broker) = (self.clock.now(), self.broker);
         if now >= self.next_reservation && self.quorum.is_formed() {

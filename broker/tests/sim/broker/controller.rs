@@ -58,7 +58,8 @@ pub struct Controller {
 }
 
 impl Controller {
-    /// `last` is the last entry of the log. After a power loss that can be an entry whose commit was never reported.
+    /// `last` is the last entry of the log. After a power loss that can be an entry whose commit
+    /// was never reported.
     pub fn new(quorum: QuorumHandle, last: EntryId, now: Monotonic) -> Self {
         Self {
             began: now,
@@ -165,7 +166,8 @@ impl Controller {
         }
     }
 
-    /// Checks the sessions when that is due. As in the product, this begins once the controller's own start is registered.
+    /// Checks the sessions when that is due. As in the product, this begins once the controller's
+    /// own start is registered.
     pub fn check_sessions(&mut self, host: &mut Host<'_>, context: &ProcessContext<'_>) {
         let (now, image) = (host.clock.now(), host.core.image());
         if now < self.next_session_check || ColdStart::of(&image, host.incarnation).is_some() {
@@ -210,7 +212,8 @@ impl Controller {
         }
     }
 
-    /// Checks that a broker that answers is fenced only after a whole session under this controller.
+    /// Checks that a broker that answers is fenced only after a whole session under this
+    /// controller.
     fn check_fencing(
         &self,
         request: &ControllerRequest,

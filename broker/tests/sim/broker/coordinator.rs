@@ -1,4 +1,5 @@
-//! The transactions of one broker: loads the shards that it leads, and carries permits, markers and questions about orphans.
+//! The transactions of one broker: loads the shards that it leads, and carries permits, markers and
+//! questions about orphans.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -130,7 +131,8 @@ impl Coordinator {
         broker: &Surroundings,
         context: &mut ProcessContext<'_>,
     ) {
-        // The documented limit: a shard that was loaded after a request was sent cannot know that its connection is old.
+        // The documented limit: a shard that was loaded after a request was sent cannot know that
+        // its connection is old.
         let is_before_load = self.shards.get(&at).is_some_and(|shard| sent < shard.loaded);
         let begun = match body {
             _ if is_before_load && relies_on_connection(&body) => Err(ErrorCode::NotCoordinator),

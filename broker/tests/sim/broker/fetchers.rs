@@ -1,4 +1,5 @@
-//! Replicates from other brokers: one `FetchState` per leader, with its fetches and its reports of synced offsets.
+//! Replicates from other brokers: one `FetchState` per leader, with its fetches and its reports of
+//! synced offsets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -58,7 +58,8 @@ pub fn heal(
     elections
 }
 
-/// Repairs the segment that contains the range. Returns the broker that should lead instead of this broker.
+/// Repairs the segment that contains the range. Returns the broker that should lead instead of this
+/// broker.
 fn attempt(
     partition: &Partition,
     entry: &PartitionEntry,

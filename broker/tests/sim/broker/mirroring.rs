@@ -1,4 +1,5 @@
-//! Handles the appends and deletions of copiers. Each request waits in stages, as in the product's handlers.
+//! Handles the appends and deletions of copiers. Each request waits in stages, as in the product's
+//! handlers.
 
 use std::time::Duration;
 
@@ -79,7 +80,8 @@ impl Mirroring {
         std::mem::take(&mut self.served)
     }
 
-    /// Advances each request as far as it can. Returns the log starts that the controller must commit.
+    /// Advances each request as far as it can. Returns the log starts that the controller must
+    /// commit.
     pub fn run(
         &mut self,
         broker: &Surroundings,

@@ -1,6 +1,8 @@
-//! One start of a broker: the product's logs and decisions, with messages and simulated time instead of sockets and threads.
+//! One start of a broker: the product's logs and decisions, with messages and simulated time
+//! instead of sockets and threads.
 //!
-//! `process` polls the parts. They carry messages, keep timers and execute what the product's types decide:
+//! `process` polls the parts. They carry messages, keep timers and execute what the product's types
+//! decide:
 //!
 //! | part | replaces the driver | runs |
 //! |---|---|---|
@@ -21,21 +23,27 @@
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
 //!
-//! - The role of a starting broker, and the search for the controller (`control`), follow the model of the quorum. A start
-//!   does not check its metadata with other brokers. A probe ends at once, so no registration overtakes another.
-//! - Each broker has one heartbeat in flight, and never doubts its leaderships. Its usage reports reach only the balancer. A
-//!   controller never resigns, and gives its predecessor a whole session.
-//! - `VoterSelection` does not run. A voter that leaves for good stops, and then the model gives its vote to another broker.
+//! - The role of a starting broker, and the search for the controller (`control`), follow the model
+//!   of the quorum. A start does not check its metadata with other brokers. A probe ends at once,
+//!   so no registration overtakes another.
+//! - Each broker has one heartbeat in flight, and never doubts its leaderships. Its usage reports
+//!   reach only the balancer. A controller never resigns, and gives its predecessor a whole
+//!   session.
+//! - `VoterSelection` does not run. A voter that leaves for good stops, and then the model gives
+//!   its vote to another broker.
 //! - A repair reads other replicas and rewrites a segment in one step. A damaged leader holds
 //!   writes back until its repair ends, and hands over only to a replica that has the records.
 //! - The operator sends the request of a clean stop.
-//! - Clocks are compared without messages (`clocks/watch.rs`), and their stored state is not on the simulated disk.
-//! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would accept a write.
-//! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that relies on the order of
-//!   connections if the request is older than the load of its shard.
-//! - A queue steps at every event of its broker. It has no share sessions and no heartbeats. A timer wakes it instead of its coordinator.
-//! - Each step of tiering, even a whole sweep, sends its requests to the store at one instant, and repeats none of them. Brokers
-//!   do not report the state of their store.
+//! - Clocks are compared without messages (`clocks/watch.rs`), and their stored state is not on the
+//!   simulated disk.
+//! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would
+//!   accept a write.
+//! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that
+//!   relies on the order of connections if the request is older than the load of its shard.
+//! - A queue steps at every event of its broker. It has no share sessions and no heartbeats. A
+//!   timer wakes it instead of its coordinator.
+//! - Each step of tiering, even a whole sweep, sends its requests to the store at one instant, and
+//!   repeats none of them. Brokers do not report the state of their store.
 
 mod balancing;
 mod calls;

@@ -36,7 +36,8 @@ pub enum Awaited {
     },
     /// The producers with old pending offsets in this shard.
     Suspects(TopicPartition),
-    /// Whether a shard lists the suspect of this participant. The `remaining` shards are asked afterwards.
+    /// Whether a shard lists the suspect of this participant. The `remaining` shards are asked
+    /// afterwards.
     Verdict {
         participant: TopicPartition,
         suspect: Suspect,
@@ -51,7 +52,8 @@ pub struct Outbound {
 }
 
 impl Outbound {
-    /// Calls the leader of `at`, if it has one. A call to this broker is a message, too, so that it can be held.
+    /// Calls the leader of `at`, if it has one. A call to this broker is a message, too, so that it
+    /// can be held.
     pub fn call(
         &mut self,
         (at, body): (TopicPartition, Body),

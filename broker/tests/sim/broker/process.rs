@@ -264,7 +264,8 @@ impl Process {
         replicas.is_some_and(|it| it.serving.sessions.may_write_alone(at, is_current, now))
     }
 
-    /// Whether this start stays fenced, because another start has replaced it or a recovery has lost its registration.
+    /// Whether this start stays fenced, because another start has replaced it or a recovery has
+    /// lost its registration.
     pub fn is_stranded(&self) -> bool {
         let has_registered = self.replicas.is_some() || self.registered_before_recovery;
         has_registered && self.registered(&self.core.image()).is_none()
@@ -516,7 +517,8 @@ impl Process {
         }
         let Some(replicas) = &mut self.replicas else { return };
         if context.blocked_for.is_some() {
-            // The threads that write are blocked. Others still answer followers and consumers, and send heartbeats.
+            // The threads that write are blocked. Others still answer followers and consumers, and
+            // send heartbeats.
             return replicas.serving.run(now, context);
         }
         replicas.sync(now, context.speed, context.rng);

@@ -1,4 +1,5 @@
-//! The queue on one broker: passes events to the product's `Queue`, and executes its reads, its calls and its dead letters.
+//! The queue on one broker: passes events to the product's `Queue`, and executes its reads, its
+//! calls and its dead letters.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,7 +33,8 @@ use crate::scenario::TOPIC;
 use crate::totals::{Occurrence, Totals};
 use crate::transactions::{Body, Call, Reply};
 
-/// The time for one attempt of a call. Shorter than in the product, so that more calls arrive after their repetition.
+/// The time for one attempt of a call. Shorter than in the product, so that more calls arrive after
+/// their repetition.
 const CALL_MAX: Duration = Duration::from_secs(2);
 /// Above the numbers of the coordinator's calls.
 const FIRST_NUMBER: u64 = 1 << 32;

@@ -1,5 +1,5 @@
-//! The schema registry on one broker: replays the committed records of `_schemas`, and appends the changes of the product's
-//! state machine.
+//! The schema registry on one broker: replays the committed records of `_schemas`, and appends the
+//! changes of the product's state machine.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -105,7 +105,8 @@ impl Led {
         Some(Self { partition, epoch, registry: Registry::default() })
     }
 
-    /// Returns whether the registry has all committed records. A damaged log must be repaired first.
+    /// Returns whether the registry has all committed records. A damaged log must be repaired
+    /// first.
     fn catch_up(&mut self, totals: &mut Totals) -> bool {
         let Self { partition, registry, .. } = self;
         if !partition.knows_high_watermark() {

@@ -102,7 +102,8 @@ pub struct Replicas {
     written: Vec<(Monotonic, WrittenSync)>,
     applied: Option<MetadataIndex>,
     retry_at: Monotonic,
-    /// Whether an image that was applied during a request to assign directories requires another request.
+    /// Whether an image that was applied during a request to assign directories requires another
+    /// request.
     assigns_again: bool,
     /// `None` until all logs are open.
     reports: Option<LogReports>,
@@ -190,7 +191,8 @@ impl Replicas {
         self.applied == Some(image.index())
     }
 
-    /// Called when every log that the first image assigns to this broker is open and its directory is committed.
+    /// Called when every log that the first image assigns to this broker is open and its directory
+    /// is committed.
     pub fn opened(&mut self) {
         if self.reports.is_none() {
             let table = Arc::clone(&self.table);
@@ -198,8 +200,8 @@ impl Replicas {
         }
     }
 
-    /// The reports that the controller needs before it unfences this broker; `None` until all logs are open and follow the
-    /// image.
+    /// The reports that the controller needs before it unfences this broker; `None` until all logs
+    /// are open and follow the image.
     pub fn reports(&self, image: &Image) -> Option<&LogReports> {
         self.reports.as_ref().filter(|_| self.has_applied(image))
     }
@@ -209,7 +211,8 @@ impl Replicas {
         self.table.online().iter().any(|it| partitions.contains(&it.at()))
     }
 
-    /// Whether a log is damaged or has just been repaired, or a follower waits at a leader's damage.
+    /// Whether a log is damaged or has just been repaired, or a follower waits at a leader's
+    /// damage.
     pub fn needs_healing(&self) -> bool {
         !self.repair_attempts.is_empty()
             || self.fetchers.is_stopped_by_damage()

@@ -1,4 +1,5 @@
-//! Handles requests of clients and followers. A request that has to wait is answered by a later `run`.
+//! Handles requests of clients and followers. A request that has to wait is answered by a later
+//! `run`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -94,7 +95,8 @@ impl Serving {
         now: Monotonic,
         context: &mut ProcessContext<'_>,
     ) {
-        // The fetch comes from an earlier start of the follower, which no longer waits for the answer.
+        // The fetch comes from an earlier start of the follower, which no longer waits for the
+        // answer.
         let Ok(begun) = self.sessions.begin(fetch, Reads::Blocking, now) else { return };
         match begun {
             Started::Ready(answer) => {
@@ -163,7 +165,8 @@ impl Serving {
             );
             context.totals.note(Occurrence::FollowerRead, code.is_none().into());
         }
-        // The leader checks the position even if it sends the consumer away, because no follower reports a truncation.
+        // The leader checks the position even if it sends the consumer away, because no follower
+        // reports a truncation.
         let records = complete(&partition, fetched?, context)?.into_records().to_bytes().unwrap();
         let isr = image.partition(at).into_iter().flat_map(|entry| entry.isr.iter().copied());
         let candidates = isr.filter(|it| Some(*it) == near && *it != self.table.me());

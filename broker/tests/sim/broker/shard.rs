@@ -1,4 +1,5 @@
-//! One loaded shard: runs `ShardState`, appends its records, and releases answers and markers once they are committed.
+//! One loaded shard: runs `ShardState`, appends its records, and releases answers and markers once
+//! they are committed.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -155,7 +156,8 @@ impl Shard {
             .push_back((commit.ok().flatten(), Released { answers, markers: round.markers }));
     }
 
-    /// Appends each record as a batch of its own, so that a new leader may have any prefix of a round.
+    /// Appends each record as a batch of its own, so that a new leader may have any prefix of a
+    /// round.
     fn append(
         &self,
         records: &[Record],

@@ -6,8 +6,9 @@ use thalweg_broker::partition::{Leadership, Table};
 use thalweg_broker::replication::IsrBatch;
 use thalweg_protocol::ErrorCode;
 
-/// Treats a request that was rejected as stale as if the controller had refused its proposal. In fact the controller had
-/// accepted an earlier copy of the request. The leader continues with its old ISR in the next partition epoch.
+/// Treats a request that was rejected as stale as if the controller had refused its proposal. In
+/// fact the controller had accepted an earlier copy of the request. The leader continues with its
+/// old ISR in the next partition epoch.
 pub fn take_stale_for_refused(
     table: &Table,
     batch: &IsrBatch,

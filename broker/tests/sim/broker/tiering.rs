@@ -1,4 +1,5 @@
-//! Tiered storage on one broker: executes the steps of the product's planners, each after a random delay, and runs retention.
+//! Tiered storage on one broker: executes the steps of the product's planners, each after a random
+//! delay, and runs retention.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -295,7 +296,8 @@ fn confirm_schemas(host: &mut Host<'_>) {
     }
 }
 
-/// Applies local retention. The checks do not know the records that it would delete in other topics.
+/// Applies local retention. The checks do not know the records that it would delete in other
+/// topics.
 fn trim_logs(host: &Host<'_>, context: &mut ProcessContext<'_>) {
     for partition in host.table.online().iter().filter(|it| it.settings().tiering.is_some()) {
         let before = partition.reader().local_start();

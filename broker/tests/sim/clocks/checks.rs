@@ -15,7 +15,8 @@ pub struct TrueAges {
     ends: BTreeMap<TopicPartition, Vec<(Offset, Duration)>>,
     /// The true time of the last event.
     now: Duration,
-    /// A broker could not know the true time: most clocks were wrong alike, or it started behind and met no right clock.
+    /// A broker could not know the true time: most clocks were wrong alike, or it started behind
+    /// and met no right clock.
     pub is_excused: bool,
 }
 

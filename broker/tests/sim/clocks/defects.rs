@@ -1,4 +1,5 @@
-//! Histories in which retention runs while clocks are wrong. The topic has `LogAppendTime`, so only brokers' clocks tell ages.
+//! Histories in which retention runs while clocks are wrong. The topic has `LogAppendTime`, so only
+//! brokers' clocks tell ages.
 
 use std::time::Duration;
 

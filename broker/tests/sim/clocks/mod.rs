@@ -1,5 +1,5 @@
-//! Wrong wall clocks. Each broker runs the product's `GuardedClock`; `watch` compares the clocks, and `checks` knows the true
-//! time.
+//! Wrong wall clocks. Each broker runs the product's `GuardedClock`; `watch` compares the clocks,
+//! and `checks` knows the true time.
 //!
 //! | invariant | checked for |
 //! |---|---|

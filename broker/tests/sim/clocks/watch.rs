@@ -1,4 +1,5 @@
-//! The substitute for the driver that compares the clocks, and the faults of clocks. Like a probe, a comparison takes no time.
+//! The substitute for the driver that compares the clocks, and the faults of clocks. Like a probe,
+//! a comparison takes no time.
 
 use std::time::Duration;
 
@@ -18,7 +19,8 @@ pub struct ClockWatch {
 }
 
 impl World {
-    /// Compares the clock of this machine's broker if that is due, and always before the broker opens its logs.
+    /// Compares the clock of this machine's broker if that is due, and always before the broker
+    /// opens its logs.
     pub fn watch_clock(&mut self, index: usize) {
         let process = self.machines[index].process.as_ref().unwrap();
         if self.now < process.clock_watch.due && process.replicas.is_some() {

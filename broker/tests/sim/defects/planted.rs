@@ -33,15 +33,18 @@ pub enum DriverDefect {
     HideLostRecords,
     /// A broker with an older copy of its disk registers as if the disk were current.
     TrustOldDisk,
-    /// A leader mistakes the rejection of a stale request for a refusal of the ISR that it proposed.
+    /// A leader mistakes the rejection of a stale request for a refusal of the ISR that it
+    /// proposed.
     TakeStaleForRefused,
-    /// A controller that was cut off answers without asking the other voters whether it still leads them.
+    /// A controller that was cut off answers without asking the other voters whether it still leads
+    /// them.
     AnswerUnconfirmed,
     /// A broker that becomes the controller again continues the sessions of the last time.
     KeepSessions,
     /// An entry takes effect although another one has changed the cluster since it was planned.
     ApplyOutdatedPlan,
-    /// The next controller does not know the results of the former one, and executes repeated requests again.
+    /// The next controller does not know the results of the former one, and executes repeated
+    /// requests again.
     ForgetResults,
     /// Voters support a candidate that lacks their last entry.
     ElectWithoutLastEntry,

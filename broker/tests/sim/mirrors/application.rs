@@ -1,4 +1,5 @@
-//! The clients that have moved to the cluster, perhaps too early: a transactional producer, and a consumer of the group.
+//! The clients that have moved to the cluster, perhaps too early: a transactional producer, and a
+//! consumer of the group.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Compares the committed records of one mirror with the source, and its replicas with those records.
+//! Compares the committed records of one mirror with the source, and its replicas with those
+//! records.
 
 use thalweg_broker::partition::Partition;
 use thalweg_protocol::batch::control::Marker;
@@ -36,7 +37,8 @@ pub struct MirrorChecks {
     /// Whether a producer of the source has written since the last seal.
     pub needs_seal: bool,
     is_sealed: bool,
-    /// The source has replaced its records and has also removed the overlap, so that no copier could notice it.
+    /// The source has replaced its records and has also removed the overlap, so that no copier
+    /// could notice it.
     is_mixed: bool,
     /// The source's highest log start when the promotion was complete.
     pub start_max: Option<i64>,
@@ -101,7 +103,8 @@ impl MirrorChecks {
         Ok(())
     }
 
-    /// The records of a history have the same predecessors in all later histories. So two neighbours suffice.
+    /// The records of a history have the same predecessors in all later histories. So two
+    /// neighbours suffice.
     fn check_copied(
         &mut self,
         record: &Record,
@@ -162,7 +165,8 @@ impl MirrorChecks {
         })
     }
 
-    /// A commit marker in the leader's `records` need not be committed itself, because the source's decision is final.
+    /// A commit marker in the leader's `records` need not be committed itself, because the source's
+    /// decision is final.
     pub fn check_leader(&self, leader: &Partition, records: &[Option<Record>]) -> CheckResult {
         let (mut open, tail) = (self.open.clone(), records.iter().skip(self.end).flatten());
         let commits = tail.filter(|it| matches!(it.marker(), Some((_, Marker::Commit))));
@@ -190,7 +194,8 @@ impl MirrorChecks {
     }
 }
 
-/// Checks that a reader with `read_committed` gets the committed records from a replica that is in sync.
+/// Checks that a reader with `read_committed` gets the committed records from a replica that is in
+/// sync.
 pub fn check_replica(
     partition: &Partition,
     committed: &[Record],

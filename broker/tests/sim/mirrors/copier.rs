@@ -1,4 +1,5 @@
-//! A copier: carries the requests of the product's `Planner`, `GroupRound` and `Promotion` to the source and the cluster.
+//! A copier: carries the requests of the product's `Planner`, `GroupRound` and `Promotion` to the
+//! source and the cluster.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -92,7 +93,8 @@ impl Copier {
         Offset::new(self.link.shared().source.logs[index].end())
     }
 
-    /// Carries the planner's requests to the source. The source's responses take time, so they may be outdated.
+    /// Carries the planner's requests to the source. The source's responses take time, so they may
+    /// be outdated.
     async fn fetch(&self, index: usize) {
         let link = &self.link;
         let elections = || link.shared().source.logs[index].elections;
@@ -196,7 +198,8 @@ impl Copier {
         }
     }
 
-    /// Runs one round. Returns whether the group has exactly the source's offsets now, or has moved.
+    /// Runs one round. Returns whether the group has exactly the source's offsets now, or has
+    /// moved.
     async fn copy_group(&self, is_exact: bool) -> bool {
         let (link, mut round) = (&self.link, GroupRound::new(is_exact));
         let mirrors = || link.layout.mirrors.iter().copied().enumerate();

@@ -1,4 +1,5 @@
-//! The topics, clients, operator and checks that a history with a mirror adds to the course of other histories.
+//! The topics, clients, operator and checks that a history with a mirror adds to the course of
+//! other histories.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -37,7 +38,8 @@ use crate::world::{Event, World};
 /// The shortest time with faults.
 const SPAN_MIN: Duration = Duration::from_secs(4);
 
-/// The operator's `--wait` during the faults. A fault of a disk happens only if something is written.
+/// The operator's `--wait` during the faults. A fault of a disk happens only if something is
+/// written.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The progress of the operator.
@@ -76,8 +78,8 @@ pub struct Migration {
 }
 
 impl World {
-    /// Creates the mirror. Unless there are shards, also creates a shard on the brokers of the mirror's first partition, or on
-    /// the `keepers`.
+    /// Creates the mirror. Unless there are shards, also creates a shard on the brokers of the
+    /// mirror's first partition, or on the `keepers`.
     pub fn create_mirror(
         &mut self,
         (mut topic, topic_plan): (NewTopic, TopicPlan),
@@ -164,7 +166,8 @@ impl World {
         copier(link)
     }
 
-    /// Starts the source and the clients, and plans the promotion. Returns the earliest end of the faults.
+    /// Starts the source and the clients, and plans the promotion. Returns the earliest end of the
+    /// faults.
     pub fn schedule_migration(&mut self) -> Duration {
         let span = self.plan.end().saturating_sub(self.now).max(SPAN_MIN);
         let due = self.now + span.mul_f64(0.3 + 0.7 * self.planner.f64());
@@ -294,7 +297,8 @@ impl World {
         replica.filter(|it| it.leads_in(entry.leader_epoch))
     }
 
-    /// Lets the source delete records in place of our operator, until the promotion is complete. Returns whether it has.
+    /// Lets the source delete records in place of our operator, until the promotion is complete.
+    /// Returns whether it has.
     pub fn delete_at_source(&mut self) -> bool {
         let migration = self.migration.as_ref().filter(|it| it.mirrors[0].start_max.is_none());
         let Some(migration) = migration else { return false };
@@ -302,7 +306,8 @@ impl World {
         true
     }
 
-    /// Whether the checks of a mirror need all records of the partition, so that an operator must delete none.
+    /// Whether the checks of a mirror need all records of the partition, so that an operator must
+    /// delete none.
     pub fn is_kept_for_mirror(&self, at: TopicPartition) -> bool {
         self.migration.as_ref().is_some_and(|Migration { layout, mirrors, .. }| {
             layout.shard == at || self.is_mirrored(at) && mirrors[0].start_max.is_none()
@@ -314,12 +319,14 @@ impl World {
         self.migration.as_ref().is_some_and(|migration| migration.layout.mirrors.contains(&at))
     }
 
-    /// The partitions that get records all the time. The shard of a mirror is idle after the promotion.
+    /// The partitions that get records all the time. The shard of a mirror is idle after the
+    /// promotion.
     pub fn written_partitions(&self) -> &[TopicPartition] {
         self.migration.as_ref().map_or(&self.partitions, |migration| &migration.layout.mirrors)
     }
 
-    /// Returns what the broker has done for copiers since the last call, and tells the other checks of the deletions.
+    /// Returns what the broker has done for copiers since the last call, and tells the other checks
+    /// of the deletions.
     pub fn take_served(&mut self, index: usize) -> Vec<Served> {
         let replicas = self.machines[index].process.as_mut().and_then(|it| it.replicas.as_mut());
         let served = replicas.map(|it| it.mirroring.take_served()).unwrap_or_default();
@@ -454,7 +461,8 @@ fn exact_position(log: &SourceLog) -> Option<i64> {
 }
 
 impl Migration {
-    /// Checks the mirrors' new records. From `is_fixed` on, no deletion at the source may reach them.
+    /// Checks the mirrors' new records. From `is_fixed` on, no deletion at the source may reach
+    /// them.
     fn follow(
         &mut self,
         invariants: &Invariants,

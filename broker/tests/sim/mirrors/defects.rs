@@ -1,4 +1,5 @@
-//! A fixed schedule for each rule of migration. Each one passes, and fails with the defects that leave its rules out.
+//! A fixed schedule for each rule of migration. Each one passes, and fails with the defects that
+//! leave its rules out.
 //!
 //! # The rules, each with its defect
 //!
@@ -291,7 +292,8 @@ fn emptied_mirror_is_restarted_and_promoted() {
     });
 }
 
-/// The failover aborts the transaction of the source's producer. The seal is compacted with the batches around it.
+/// The failover aborts the transaction of the source's producer. The seal is compacted with the
+/// batches around it.
 #[test]
 fn failover_aborts_the_producer_with_our_id() {
     let defects = [(Product(Defect::SkipSeal), MISTAKEN)];
@@ -371,7 +373,8 @@ fn all_settings_of_a_mirror_are_replaced() {
     });
 }
 
-/// The copier has caught up, so it sends nothing to the mirror, and does not learn of the promotion.
+/// The copier has caught up, so it sends nothing to the mirror, and does not learn of the
+/// promotion.
 fn follow_idle_source(script: &mut MirrorScript) {
     script.write(Anonymous, &[0, 1]);
     script.start_copier();
@@ -526,7 +529,8 @@ fn promotion_meets_an_open_transaction() {
     });
 }
 
-/// The mirror has a verified copy. Then `ending` writes at the source, and that expires while no copier runs.
+/// The mirror has a verified copy. Then `ending` writes at the source, and that expires while no
+/// copier runs.
 fn miss_expired_records(script: &mut MirrorScript, ending: fn(&mut MirrorScript)) {
     script.shared().source.tombstone_retention = WHILE;
     script.write(Anonymous, &[1]);
@@ -619,7 +623,8 @@ fn leader_is_lost_between_a_deletion_and_the_gap() {
     });
 }
 
-/// A replica that leaves an ISR below its minimum may still be elected, and does not get the deletion.
+/// A replica that leaves an ISR below its minimum may still be elected, and does not get the
+/// deletion.
 #[test]
 fn eligible_replica_is_elected_before_the_gap() {
     assert_catches(&[(Driver(DriverDefect::DeleteWithTooFew), HANGING)], Delete, |script| {

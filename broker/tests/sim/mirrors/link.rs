@@ -27,7 +27,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The longest delay of a late request.
 const LATE_MS_MAX: u64 = 5_000;
 
-/// The circumstances of a copied commit, which only the checks know. Its metadata is its index in a list of these.
+/// The circumstances of a copied commit, which only the checks know. Its metadata is its index in a
+/// list of these.
 #[derive(Clone, Debug)]
 pub struct CopiedCommit {
     /// When the copier has read the offset from the source.

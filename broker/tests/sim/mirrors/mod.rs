@@ -1,9 +1,11 @@
-//! Histories with a mirror: two copiers run the product's planners between a simulated source and the cluster.
+//! Histories with a mirror: two copiers run the product's planners between a simulated source and
+//! the cluster.
 //!
-//! The source has transactions and a group. It compacts, deletes records, elects uncleanly, and creates its topic again
-//! (`source`). The copiers stall and are killed, lose responses, and send requests late (`copier`, `link`). In most histories an
-//! operator promotes the mirror, with or without `--force`, and then our producers use the ids of the source's producers
-//! (`course`, `application`). Besides the invariants of all histories, these hold:
+//! The source has transactions and a group. It compacts, deletes records, elects uncleanly, and
+//! creates its topic again (`source`). The copiers stall and are killed, lose responses, and send
+//! requests late (`copier`, `link`). In most histories an operator promotes the mirror, with or
+//! without `--force`, and then our producers use the ids of the source's producers (`course`,
+//! `application`). Besides the invariants of all histories, these hold:
 //!
 //! | invariant | checked by |
 //! |---|---|
@@ -16,7 +18,8 @@
 //! | A copied commit replaces no newer commit, is not beyond the copied records, and follows the group's output. | `group` |
 //! | After the last fault, the mirror has caught up or is promoted, and each replica returns exactly the committed records. | `course` |
 //!
-//! `defects` has a fixed schedule for each rule, which fails if a planted defect leaves the rule out.
+//! `defects` has a fixed schedule for each rule, which fails if a planted defect leaves the rule
+//! out.
 
 mod application;
 mod checks;

@@ -1,4 +1,5 @@
-//! The transactions and the values of a log according to a full replay, independent of the product's producer state.
+//! The transactions and the values of a log according to a full replay, independent of the
+//! product's producer state.
 
 use std::collections::BTreeMap;
 

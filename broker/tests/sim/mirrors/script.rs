@@ -38,7 +38,8 @@ pub enum Policy {
     Compact,
 }
 
-/// Checks that the schedule passes, and that each defect breaks its guarantee in it or in the recovery after it.
+/// Checks that the schedule passes, and that each defect breaks its guarantee in it or in the
+/// recovery after it.
 pub fn assert_catches(
     defects: &[(Planted, &str)],
     policy: Policy,
@@ -67,8 +68,8 @@ impl DerefMut for MirrorScript {
 }
 
 impl MirrorScript {
-    /// Runs the schedule on an empty mirror with the replicas of [`Script::new`]. Then promotes the mirror if the schedule
-    /// has not, and recovers.
+    /// Runs the schedule on an empty mirror with the replicas of [`Script::new`]. Then promotes the
+    /// mirror if the schedule has not, and recovers.
     pub fn run(setup: Setup, policy: Policy, schedule: fn(&mut Self)) {
         let keepers = Some(KEEPERS.map(broker_of).to_vec());
         let create = |world: &mut World, topic, plan| {
@@ -144,7 +145,8 @@ impl MirrorScript {
         self.kill_client(copier);
     }
 
-    /// Starts a copier, and stalls it when it sends such a request. Returns the copier, and the request that has not arrived.
+    /// Starts a copier, and stalls it when it sends such a request. Returns the copier, and the
+    /// request that has not arrived.
     pub fn stall_at(&mut self, is_held: fn(&ClientRequest) -> bool) -> (usize, Vec<Envelope>) {
         let copier = self.start_copier();
         self.hold(move |it| {
@@ -156,7 +158,8 @@ impl MirrorScript {
         (copier, held)
     }
 
-    /// Starts the transactional producer, which tries to enlist the mirror. Returns its producer id.
+    /// Starts the transactional producer, which tries to enlist the mirror. Returns its producer
+    /// id.
     pub fn begin_transaction(&mut self) -> ProducerId {
         let (link, writers) = (self.world.link(), self.shared().source.writers.len());
         self.world.start_tasks(transactional_producer(link));
@@ -208,7 +211,8 @@ impl MirrorScript {
         assert!(is_done, "our producer is taken for that of the source: its batch is refused");
     }
 
-    /// Lets only the calls of clients and of transactions reach or leave this machine, and waits until another machine leads.
+    /// Lets only the calls of clients and of transactions reach or leave this machine, and waits
+    /// until another machine leads.
     pub fn depose(&mut self, machine: usize) {
         self.hold(move |it| {
             [it.from.node, it.to.node].contains(&Node::Broker(machine))

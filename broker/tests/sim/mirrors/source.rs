@@ -1,4 +1,5 @@
-//! The source: logs with Kafka's batches, which are written, compacted, deleted and truncated, and the offsets of one group.
+//! The source: logs with Kafka's batches, which are written, compacted, deleted and truncated, and
+//! the offsets of one group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,13 +21,15 @@ use crate::totals::{Occurrence, Totals};
 /// The leader epoch in the source's batches.
 pub const SOURCE_EPOCH: LeaderEpoch = LeaderEpoch::new(5);
 
-/// Kafka's markers have the epoch of their coordinator where ours have the number of their transaction, which is lower.
+/// Kafka's markers have the epoch of their coordinator where ours have the number of their
+/// transaction, which is lower.
 const COORDINATOR_EPOCH: i32 = 1_000;
 
 /// Our producers have lower keys.
 pub const FIRST_KEY: u8 = 200;
 
-/// The number of records after which a log grows slowly: longer logs cost time and find nothing more.
+/// The number of records after which a log grows slowly: longer logs cost time and find nothing
+/// more.
 const SLOW_AFTER_RECORDS: i64 = 80;
 
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +52,8 @@ pub struct LogHistory {
 
 #[derive(Debug)]
 pub struct SourceLog {
-    /// An unclean election or a new topic begins another history. The last history is the present one.
+    /// An unclean election or a new topic begins another history. The last history is the present
+    /// one.
     pub histories: Vec<LogHistory>,
     /// The offset and the history of each record that was compacted or deleted.
     removed: BTreeSet<(i64, u8)>,
@@ -59,7 +63,8 @@ pub struct SourceLog {
     pub start_max: i64,
     /// No election loses the records below this offset, because compaction has relied on them.
     cleaned_end: i64,
-    /// Tombstones and markers were removed, so a mirror may have missed some. It is `unverified` then.
+    /// Tombstones and markers were removed, so a mirror may have missed some. It is `unverified`
+    /// then.
     pub has_expired: bool,
     /// A copier's first request after each election fails.
     pub elections: u32,
@@ -167,7 +172,8 @@ impl SourceLog {
         self.batches.retain(|batch| batch.header.next_offset().get() > before);
     }
 
-    /// Removes aborted and superseded records as Kafka does. With `expires`, also removes tombstones and markers.
+    /// Removes aborted and superseded records as Kafka does. With `expires`, also removes
+    /// tombstones and markers.
     pub fn compact(&mut self, expires: bool) {
         let Some(active) = self.batches.last().map(|it| it.header.base_offset.get()) else {
             return;
@@ -198,7 +204,8 @@ impl SourceLog {
         self.has_expired |= expires;
     }
 
-    /// Elects a replica that has all records, and does not know yet that the last batch is committed.
+    /// Elects a replica that has all records, and does not know yet that the last batch is
+    /// committed.
     pub fn elect(&mut self) {
         self.elections += 1;
         self.low_watermark = self.batches.last().map(|it| it.header.base_offset.get());
@@ -255,7 +262,8 @@ impl SourceLog {
     }
 }
 
-/// The batch without the records at these offsets. A batch without records disappears, unless its header is kept.
+/// The batch without the records at these offsets. A batch without records disappears, unless its
+/// header is kept.
 fn without(batch: &Batch, offsets: &[i64], keeps_header: bool) -> Option<Batch> {
     let records = batch.records().unwrap();
     let kept = records.iter().map(Result::unwrap).filter(|it| !offsets.contains(&it.offset.get()));
@@ -282,7 +290,8 @@ pub struct Source {
     pub writers: Vec<Writer>,
     /// The producers only end their transactions, and the group commits no more.
     pub is_stopped: bool,
-    /// The ends of the logs at the group's last commit. The group may have written any of these records.
+    /// The ends of the logs at the group's last commit. The group may have written any of these
+    /// records.
     pub output: Vec<i64>,
 }
 

@@ -1,4 +1,5 @@
-//! Checks single entries of the metadata. The other invariants see only the image after a step, which may include several.
+//! Checks single entries of the metadata. The other invariants see only the image after a step,
+//! which may include several.
 
 use std::sync::Arc;
 
@@ -25,7 +26,8 @@ impl Change {
         (after.index() == before.index().next()).then_some(Self { before, after, is_about_moves })
     }
 
-    /// The topics and the reasons of the moves that have ended with other replicas than they began with.
+    /// The topics and the reasons of the moves that have ended with other replicas than they began
+    /// with.
     pub fn completed(&self) -> impl Iterator<Item = (&Topic, MoveReason)> {
         self.before.moves().filter_map(|(topic, entry, moving)| {
             let after = self.after.partition(TopicPartition::new(topic.id, entry.index))?;

@@ -79,7 +79,8 @@ impl World {
             if self.quorum.lock().unwrap().is_voter(index) {
                 // The model of the quorum takes the vote only from a broker that has stopped.
                 self.switch_off(index);
-                // If that is the controller, a broker may lack the last entries until its call times out.
+                // If that is the controller, a broker may lack the last entries until its call
+                // times out.
                 self.is_disturbed |= index == self.controller;
             }
             let request = ControllerRequest::RemoveBroker { broker, accept_loss: false };
@@ -89,8 +90,9 @@ impl World {
         Ok(())
     }
 
-    /// Whether the operator removes a dead broker that still has replicas. After the last fault the balancer must replace them,
-    /// except in manual moves, which it leaves alone, and in partitions that wait for the dead broker's log.
+    /// Whether the operator removes a dead broker that still has replicas. After the last fault the
+    /// balancer must replace them, except in manual moves, which it leaves alone, and in partitions
+    /// that wait for the dead broker's log.
     fn stops_waiting(&mut self, image: &Image, broker: BrokerId) -> bool {
         if self.moves.as_ref().is_some_and(|it| it.has_ended) {
             let mut its = image.partitions().filter(|(_, entry)| entry.replica(broker).is_some());
@@ -102,8 +104,8 @@ impl World {
         self.rng.u8(..20) == 0
     }
 
-    /// Allows the loss of another disk once no copy of the metadata has a replica on the machine that is gone: the cluster may be
-    /// recovered from any copy.
+    /// Allows the loss of another disk once no copy of the metadata has a replica on the machine
+    /// that is gone: the cluster may be recovered from any copy.
     fn note_replacement(&mut self, index: usize) {
         let is_known = |machine: &Machine| {
             let process = machine.process.as_ref();

@@ -18,17 +18,20 @@ use crate::world::World;
 const QUIET: Duration = BALANCER.report_age_max.saturating_add(Duration::from_secs(1));
 
 impl World {
-    /// Ends the operations. From now on the operator only restores the default settings, and removes brokers.
+    /// Ends the operations. From now on the operator only restores the default settings, and
+    /// removes brokers.
     pub fn end_operations(&mut self) {
         if let Some(moves) = &mut self.moves {
             moves.has_ended = true;
         }
     }
 
-    /// Switches the balancer on and the throttle off once the operations have ended, and unpins a partition now and then.
+    /// Switches the balancer on and the throttle off once the operations have ended, and unpins a
+    /// partition now and then.
     pub fn restore_settings(&mut self) -> CheckResult {
         if self.moves.as_ref().is_none_or(|it| !it.has_ended) {
-            // Some faults wait until all replicas are in sync, which a low throttle delays by minutes.
+            // Some faults wait until all replicas are in sync, which a low throttle delays by
+            // minutes.
             if self.now > self.pace.throttled_max {
                 self.request(&change_setting(THROTTLE, None))?;
             }
@@ -68,7 +71,8 @@ impl World {
             .map_err(|wrong| format!("{wrong}\n{}", self.describe()))
     }
 
-    /// Whether all moves have ended, all partitions have their replicas, and only the controller is still draining.
+    /// Whether all moves have ended, all partitions have their replicas, and only the controller is
+    /// still draining.
     fn is_in_order(&self) -> bool {
         let (image, rules) = (self.invariants.image(), Rules::default());
         let report = self.controller().and_then(Process::balance_report);
@@ -83,8 +87,9 @@ impl World {
             })
     }
 
-    /// Checks that no broker has a folder of a partition that was moved away. It may keep a stray folder after an unclean election
-    /// or a recovery, and that of a deleted topic until it restarts. A later folder of that partition waits behind the stray folder.
+    /// Checks that no broker has a folder of a partition that was moved away. It may keep a stray
+    /// folder after an unclean election or a recovery, and that of a deleted topic until it
+    /// restarts. A later folder of that partition waits behind the stray folder.
     fn check_folders(&self, image: &Image) -> CheckResult {
         for machine in self.members() {
             let broker = broker_of(machine.index);
@@ -102,7 +107,8 @@ impl World {
     }
 }
 
-/// Checks that replicas and leaders differ by at most one between brokers, unless the balancer says why not.
+/// Checks that replicas and leaders differ by at most one between brokers, unless the balancer says
+/// why not.
 fn check_spread(image: &Image, report: &BalanceReport) -> CheckResult {
     let (mut replicas, mut leaders) = (Vec::new(), Vec::new());
     for broker in image.staying_brokers() {

@@ -1,7 +1,9 @@
-//! Watches the folders that a broker finds at its start, and that the metadata has moved away meanwhile.
+//! Watches the folders that a broker finds at its start, and that the metadata has moved away
+//! meanwhile.
 //!
-//! A running broker deletes a replica when the move ends, and the other invariants cover the replicas that remain. A broker that
-//! was down cannot tell what has happened since, so its folder may be the best copy.
+//! A running broker deletes a replica when the move ends, and the other invariants cover the
+//! replicas that remain. A broker that was down cannot tell what has happened since, so its folder
+//! may be the best copy.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,7 +22,8 @@ pub fn list_folders(machine: &Machine) -> Vec<FolderName> {
     names.filter(|name| name.state != FolderState::Deleted).collect()
 }
 
-/// The folders with records that a broker has found at its start, and has neither used nor deleted yet.
+/// The folders with records that a broker has found at its start, and has neither used nor deleted
+/// yet.
 #[derive(Debug, Default)]
 pub struct FoundFolders {
     /// With the last leader epoch of each log.
@@ -28,14 +31,16 @@ pub struct FoundFolders {
 }
 
 impl FoundFolders {
-    /// Call this before the broker touches its folders. `logs` are those that the start before had open.
+    /// Call this before the broker touches its folders. `logs` are those that the start before had
+    /// open.
     pub fn started(&mut self, machine: &Machine, logs: Vec<(TopicPartition, LeaderEpoch)>) {
         let folders = list_folders(machine);
         self.partitions.extend(logs);
         self.partitions.retain(|at, _| folders.iter().any(|it| it.partition == *at));
     }
 
-    /// Checks the folders that the broker has deleted since the last call, and returns their number.
+    /// Checks the folders that the broker has deleted since the last call, and returns their
+    /// number.
     pub fn check(&mut self, machine: &Machine) -> Result<u64, String> {
         let Some(process) = machine.process.as_ref().filter(|it| it.replicas.is_some()) else {
             return Ok(0);

@@ -1,7 +1,9 @@
-//! Histories with moves: the balancer runs, and the cluster is reorganised while the faults of any theme happen.
+//! Histories with moves: the balancer runs, and the cluster is reorganised while the faults of any
+//! theme happen.
 //!
-//! Brokers join, are drained and die for good (`departures`). An operator moves replicas and changes factors and settings
-//! (`operations`). Besides the invariants of all histories, these hold:
+//! Brokers join, are drained and die for good (`departures`). An operator moves replicas and
+//! changes factors and settings (`operations`). Besides the invariants of all histories, these
+//! hold:
 //!
 //! | invariant | checked by |
 //! |---|---|

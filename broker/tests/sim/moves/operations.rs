@@ -1,4 +1,5 @@
-//! The operations that reorganise a cluster. They are chosen without regard to its state, so the controller refuses many.
+//! The operations that reorganise a cluster. They are chosen without regard to its state, so the
+//! controller refuses many.
 
 use thalweg_broker::cluster::{
     ControllerRequest, Image, MoveAction, MoveOrder, MoveReason, NewTopic, SettingEdit,
@@ -92,8 +93,9 @@ impl World {
         Ok(())
     }
 
-    /// Deletes the second topic if the only in-sync replica of a partition has lost its disk. With `min.insync.replicas` 1 that
-    /// replica may have committed records alone, so the controller rightly elects no other replica.
+    /// Deletes the second topic if the only in-sync replica of a partition has lost its disk. With
+    /// `min.insync.replicas` 1 that replica may have committed records alone, so the controller
+    /// rightly elects no other replica.
     pub fn delete_lost_topic(&mut self) -> CheckResult {
         let is_lost = self.invariants.image().partitions().any(|(topic, entry)| {
             let has_no_candidate = entry.isr.is_empty() && entry.eligible.is_empty();

@@ -18,14 +18,16 @@ const BROKERS_MIN: usize = 3;
 pub struct MovePlan {
     /// The machines that may be drained or die for good.
     pub leavers: Vec<usize>,
-    /// The number of machines that stay, so that every partition can get all of its replicas in the end.
+    /// The number of machines that stay, so that every partition can get all of its replicas in the
+    /// end.
     pub factor_max: usize,
     /// The faults have ended, and with them the operations.
     pub has_ended: bool,
 }
 
 impl MovePlan {
-    /// Chooses the machines that join later and those that may leave, and puts the machines of some clusters into racks.
+    /// Chooses the machines that join later and those that may leave, and puts the machines of some
+    /// clusters into racks.
     pub fn new(machines: &mut [Machine], rng: &mut Rng) -> Self {
         let founders = rng.usize(BROKERS_MIN..=machines.len());
         let has_racks = rng.u8(..4) == 0;

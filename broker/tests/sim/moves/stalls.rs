@@ -1,4 +1,5 @@
-//! Checks that writes resume while enough brokers are healthy, whatever the other brokers and the moves do.
+//! Checks that writes resume while enough brokers are healthy, whatever the other brokers and the
+//! moves do.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,7 +36,8 @@ impl World {
         Ok(())
     }
 
-    /// Whether a producer waits, and the controller, a majority of the voters and enough members of the ISR are healthy.
+    /// Whether a producer waits, and the controller, a majority of the voters and enough members of
+    /// the ISR are healthy.
     fn should_commit(&self, at: TopicPartition) -> bool {
         let image = self.invariants.image();
         let (Some(topic), Some(entry)) = (image.topic(at.topic), image.partition(at)) else {

@@ -1,6 +1,8 @@
-//! The commands of an operator, which a worker with receipts sends beside its verdicts, and their effect on the evidence.
+//! The commands of an operator, which a worker with receipts sends beside its verdicts, and their
+//! effect on the evidence.
 //!
-//! The checker knows no redrive. So each redrive begins a new life of its record, which the checker gets as a record of its own.
+//! The checker knows no redrive. So each redrive begins a new life of its record, which the checker
+//! gets as a record of its own.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The topics, workers and checks that a history with a queue adds to the course of other histories.
+//! The topics, workers and checks that a history with a queue adds to the course of other
+//! histories.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,8 +36,8 @@ pub struct QueueCourse {
 }
 
 impl World {
-    /// Stores the settings of a queue on the existing topic. Then creates the dead-letter topic, and a shard if there is none.
-    /// Both never lose a record. `place` may choose their brokers.
+    /// Stores the settings of a queue on the existing topic. Then creates the dead-letter topic,
+    /// and a shard if there is none. Both never lose a record. `place` may choose their brokers.
     pub fn add_queue(
         &mut self,
         plan: QueuePlan,
@@ -100,14 +101,16 @@ impl World {
         }
     }
 
-    /// Whether the checks of a queue need all records of the partition, so that an operator must delete none.
+    /// Whether the checks of a queue need all records of the partition, so that an operator must
+    /// delete none.
     pub fn is_kept_for_queue(&self, at: TopicPartition) -> bool {
         let is_output =
             self.transactions.as_ref().is_some_and(|it| it.layout.outputs.contains(&at));
         self.queue.as_ref().is_some_and(|queue| !queue.layout.sources.contains(&at) && !is_output)
     }
 
-    /// Sets all wall clocks to the clock that was furthest ahead. Otherwise a back-off from that clock would last an hour.
+    /// Sets all wall clocks to the clock that was furthest ahead. Otherwise a back-off from that
+    /// clock would last an hour.
     pub fn align_clocks(&mut self) {
         let Some(offset_ms) = self.queue.as_ref().and_then(|it| it.wall_offset_ms_max) else {
             return;

@@ -1,4 +1,5 @@
-//! Fixed schedules of rare failures. Each one passes, and fails with the defect that it is meant to reveal.
+//! Fixed schedules of rare failures. Each one passes, and fails with the defect that it is meant to
+//! reveal.
 
 use std::time::Duration;
 
@@ -80,7 +81,8 @@ fn scanned_records_are_lost_and_replaced() {
     });
 }
 
-/// The save cannot name the epoch of the last scanned record, and the next leader does not know of the deletion.
+/// The save cannot name the epoch of the last scanned record, and the next leader does not know of
+/// the deletion.
 #[test]
 fn deleted_records_are_lost_and_replaced() {
     check(Defect::IgnoreLostTail, UNFINISHED, |script| {
@@ -108,7 +110,8 @@ fn commit_unsynced(script: &mut QueueScript) {
     script.commit();
 }
 
-/// All replicas lose power. After `restart`, the log gets more records than it has lost before a worker asks for any.
+/// All replicas lose power. After `restart`, the log gets more records than it has lost before a
+/// worker asks for any.
 fn replace_tail(script: &mut QueueScript, restart: fn(&mut QueueScript)) {
     let end = script.committed_end();
     for machine in REPLICAS {

@@ -18,7 +18,8 @@ use crate::scenario::TOPIC;
 use crate::topic::is_compacted;
 use crate::totals::{Occurrence, Totals};
 
-/// Also returns the commands about the records of the history. Without `has_exact_clocks`, no due time is checked.
+/// Also returns the commands about the records of the history. Without `has_exact_clocks`, no due
+/// time is checked.
 pub fn history_of<'a>(
     (plan, layout): (&QueuePlan, &Layout),
     journals: &[&'a Journal],
@@ -29,7 +30,8 @@ pub fn history_of<'a>(
     let mut history = QueueHistory::new(plan.is_ordered, plan.attempts_max);
     let mut commands = Vec::new();
     for at in &layout.sources {
-        // A save knows only the last epoch of its log, so a queue may skip records that a second unclean election restores.
+        // A save knows only the last epoch of its log, so a queue may skip records that a second
+        // unclean election restores.
         let Some(log) = invariants.expected(*at).filter(|log| !log.has_regained) else { continue };
         let mut records = queued_records(*at, log, is_compacted);
         let mut unjudged = BTreeSet::new();

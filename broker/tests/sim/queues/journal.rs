@@ -54,7 +54,8 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Adds the records of a response. `has_lock` tells whether the worker may rely on the lock of a record.
+    /// Adds the records of a response. `has_lock` tells whether the worker may rely on the lock of
+    /// a record.
     pub fn receive(
         &mut self,
         response: &Response,

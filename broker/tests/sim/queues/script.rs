@@ -1,4 +1,5 @@
-//! Drives a queue request by request. In the recovery a worker finishes the rest, and the checker judges all deliveries.
+//! Drives a queue request by request. In the recovery a worker finishes the rest, and the checker
+//! judges all deliveries.
 
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
@@ -20,7 +21,8 @@ use crate::script::{A, Script, WHILE};
 use crate::transactions::Body;
 use crate::world::World;
 
-/// The machines with the shard and the dead letters. The first leads both, and neither has a replica of the topic.
+/// The machines with the shard and the dead letters. The first leads both, and neither has a
+/// replica of the topic.
 const KEEPERS: [usize; 2] = [1, 0];
 /// The index of the client that keeps the responses.
 const CLIENT: usize = 2;

@@ -1,7 +1,9 @@
-//! A worker: creates the queue, and then acknowledges and acquires records with one request at a time.
+//! A worker: creates the queue, and then acknowledges and acquires records with one request at a
+//! time.
 //!
-//! A worker with receipts repeats a verdict until it has a result. A member behaves like a Kafka client: it acknowledges all
-//! its records before it fetches again, repeats nothing, and takes a new member id when a request fails.
+//! A worker with receipts repeats a verdict until it has a result. A member behaves like a Kafka
+//! client: it acknowledges all its records before it fetches again, repeats nothing, and takes a
+//! new member id when a request fails.
 
 use std::time::Duration;
 
@@ -24,7 +26,8 @@ use crate::transactions::Reply;
 
 /// The time for which a response waits for saves after its wait for records.
 const SAVE_MAX: Duration = Duration::from_secs(2);
-/// The time without a response after which a request has failed. Longer than any wait and [`SAVE_MAX`].
+/// The time without a response after which a request has failed. Longer than any wait and
+/// [`SAVE_MAX`].
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// The most jobs of a worker.
 const JOBS_MAX: usize = 6;
@@ -146,7 +149,8 @@ impl Worker {
         Request { member: None, acknowledgements, fetch: None, closes: false, timeout: SAVE_MAX }
     }
 
-    /// Plans commands after a confirmed verdict. Only a rejection within its lock has certainly made a dead letter.
+    /// Plans commands after a confirmed verdict. Only a rejection within its lock has certainly
+    /// made a dead letter.
     fn plan_commands(&mut self, work: &Work, now: Duration, rng: &mut Rng) {
         let Some(decision) =
             work.decision.as_ref().filter(|_| !self.is_calm && self.member.is_none())

@@ -29,7 +29,8 @@ impl Figures {
 
 #[derive(Debug)]
 pub struct Commits {
-    /// The last entry that one broker alone has written, and the last one until then that changed the cluster.
+    /// The last entry that one broker alone has written, and the last one until then that changed
+    /// the cluster.
     pub base: (EntryId, MetadataIndex),
     pub figures: Figures,
     /// The committed entries, each with the last one until then that changed the cluster.
@@ -66,7 +67,8 @@ impl Commits {
         self.unconfirmed.push(id);
     }
 
-    /// Notes that a request has ended with "nothing was changed", and checks that this is and stays true.
+    /// Notes that a request has ended with "nothing was changed", and checks that this is and stays
+    /// true.
     pub fn deny(&mut self, id: RequestId) {
         self.denied.push(id);
         self.check_denied(id);
@@ -109,7 +111,8 @@ impl Commits {
         self.committed.last().map_or(self.base.1, |(_, changed)| *changed)
     }
 
-    /// Checks that a broker has applied exactly the entries that were planned on the state before them.
+    /// Checks that a broker has applied exactly the entries that were planned on the state before
+    /// them.
     pub fn check_image(&mut self, image: &Image) {
         let Some((_, changed)) = self.committed_at(image.index()) else { return };
         if image.changed() != *changed {

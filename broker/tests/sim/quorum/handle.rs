@@ -31,15 +31,16 @@ impl QuorumHandle {
         self.lock().leads(self.broker)
     }
 
-    /// Applies the entries that this voter knows to be committed. Returns false if its disk has failed or is full.
+    /// Applies the entries that this voter knows to be committed. Returns false if its disk has
+    /// failed or is full.
     pub fn apply(&self, core: &mut ControllerCore) -> bool {
         // The log of a voter gets its entries from the quorum, and none here.
         let none = MetadataPart::Entries { entries: Vec::new() };
         !self.is_voter() || core.take_over(Some(none)).is_ok()
     }
 
-    /// Whether this broker is still the controller, and has applied all that was committed before the call. Always true while
-    /// one broker keeps the metadata.
+    /// Whether this broker is still the controller, and has applied all that was committed before
+    /// the call. Always true while one broker keeps the metadata.
     pub fn confirm(&self, core: &mut ControllerCore) -> bool {
         if !self.is_formed() {
             return true;

@@ -1,4 +1,5 @@
-//! The metadata log of a broker: written directly while one broker keeps the metadata, through the quorum once there is one.
+//! The metadata log of a broker: written directly while one broker keeps the metadata, through the
+//! quorum once there is one.
 
 use std::sync::Arc;
 

@@ -85,7 +85,8 @@ impl Quorum {
         }
     }
 
-    /// Makes the first `count` brokers voters. The first one leads; all have the metadata up to `last`.
+    /// Makes the first `count` brokers voters. The first one leads; all have the metadata up to
+    /// `last`.
     pub fn form(&mut self, count: usize, image: &Image, last: EntryId) {
         self.commits = Commits::after(last, image.changed());
         let (term, heard) = (last.term, self.now);
@@ -98,7 +99,8 @@ impl Quorum {
     /// Records the voters in the metadata.
     fn name_voters(&mut self, leader: usize) {
         let index = self.last(leader).1.next();
-        // Each change gives the voters other numbers, although the product changes only that of a new voter.
+        // Each change gives the voters other numbers, although the product changes only that of a
+        // new voter.
         let id = |broker: &usize| VoterId { broker: broker_of(*broker), number: index.get() };
         let voters = Voters {
             named_by: index,
@@ -124,7 +126,8 @@ impl Quorum {
         self.voters.get(&broker).is_some_and(|voter| !voter.has_vote)
     }
 
-    /// Makes `broker` a voter in place of `former`, which has lost its disk. It may be the same broker, with a new disk.
+    /// Makes `broker` a voter in place of `former`, which has lost its disk. It may be the same
+    /// broker, with a new disk.
     pub fn replace_voter(&mut self, former: usize, broker: usize) {
         let Some(leader) = self.leader() else { return };
         let is_connected = self.links[leader][broker] && self.links[broker][leader];
@@ -166,7 +169,8 @@ impl Quorum {
         leaders
     }
 
-    /// Sends the regular messages of the leaders, and holds an election if a voter has received none for too long.
+    /// Sends the regular messages of the leaders, and holds an election if a voter has received
+    /// none for too long.
     pub fn tick(&mut self) {
         for leader in self.leaders() {
             self.replicate(leader);
@@ -193,8 +197,8 @@ impl Quorum {
         candidates.into_iter().any(|candidate| self.elect(candidate, Duration::ZERO))
     }
 
-    /// Elects the candidate if a majority supports it: voters without a later entry, and without a message of a leader for
-    /// the length of `lease`.
+    /// Elects the candidate if a majority supports it: voters without a later entry, and without a
+    /// message of a leader for the length of `lease`.
     fn elect(&mut self, candidate: usize, lease: Duration) -> bool {
         let last = self.last(candidate);
         let supports = |other: &usize| {
@@ -225,7 +229,8 @@ impl Quorum {
         true
     }
 
-    /// Stores the records on the leader and, if possible, on a majority. Returns the entry's index once it is committed.
+    /// Stores the records on the leader and, if possible, on a majority. Returns the entry's index
+    /// once it is committed.
     pub fn propose(
         &mut self,
         broker: usize,
@@ -278,7 +283,8 @@ impl Quorum {
         id
     }
 
-    /// Sends the leader's entries to the other voters. Returns whether a majority has confirmed them, which commits them.
+    /// Sends the leader's entries to the other voters. Returns whether a majority has confirmed
+    /// them, which commits them.
     fn replicate(&mut self, leader: usize) -> bool {
         let now = self.now;
         let Some(sender) = self.voters.get_mut(&leader).filter(|voter| voter.leads) else {
@@ -289,7 +295,8 @@ impl Quorum {
         let (mut confirming, mut latest_term) = (vec![leader], term);
         for other in self.others(leader) {
             let (arrives, is_answered) = (self.links[leader][other], self.links[other][leader]);
-            // If no answer comes back, the connection breaks, perhaps before the entries have arrived.
+            // If no answer comes back, the connection breaks, perhaps before the entries have
+            // arrived.
             if !arrives || !is_answered && self.rng.bool() {
                 continue;
             }
@@ -350,7 +357,8 @@ impl Quorum {
         }
     }
 
-    /// Ends the broker's voter. Its last proposals may be lost with the power: no majority has confirmed them.
+    /// Ends the broker's voter. Its last proposals may be lost with the power: no majority has
+    /// confirmed them.
     pub fn stopped(&mut self, broker: usize, loses_power: bool) {
         let Some(voter) = self.voters.get_mut(&broker) else { return };
         if std::mem::take(&mut voter.leads) && loses_power && self.rng.bool() {

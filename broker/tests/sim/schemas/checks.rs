@@ -1,4 +1,5 @@
-//! Compares the responses of the registry with a full replay of its log, independent of the product's state.
+//! Compares the responses of the registry with a full replay of its log, independent of the
+//! product's state.
 
 use std::collections::BTreeMap;
 

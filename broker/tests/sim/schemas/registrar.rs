@@ -16,7 +16,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Few, so that a schema often returns after its deletion, or in the other subject.
 const SCHEMAS: u8 = 12;
 
-/// The number of calls after which a client slows down: longer logs cost time and find nothing more.
+/// The number of calls after which a client slows down: longer logs cost time and find nothing
+/// more.
 const SLOW_AFTER_CALLS: u32 = 30;
 
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +62,8 @@ pub struct Registrar {
     pub until: Duration,
     /// The end of the log that the last list has shown.
     pub listed_end: Option<Offset>,
-    /// The response that was not checked yet, with the end of the log that the registry had replayed.
+    /// The response that was not checked yet, with the end of the log that the registry had
+    /// replayed.
     pub(super) answered: Option<(RegistryCall, Response, Offset)>,
     /// The call in flight, with its number and its deadline.
     sent: Option<(u64, Duration, RegistryCall)>,

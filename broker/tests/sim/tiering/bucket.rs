@@ -1,4 +1,5 @@
-//! One cluster's way to the simulated store. Scripts delay single writes in it, and the checks look past its faults.
+//! One cluster's way to the simulated store. Scripts delay single writes in it, and the checks look
+//! past its faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -39,7 +39,8 @@ pub struct Checks {
     image: Arc<Image>,
     changes: Option<u64>,
     pub newest: Option<Catalog>,
-    /// The cluster is new to the store or has lost metadata, and has not taken the store over since.
+    /// The cluster is new to the store or has lost metadata, and has not taken the store over
+    /// since.
     pub may_be_foreign: bool,
     /// A script has taken objects or catalogs away, and they are not back yet.
     pub has_losses: bool,
@@ -235,7 +236,8 @@ impl Checks {
         Ok(())
     }
 
-    /// Checks the heads of the controller's image, and reads the objects that they did not have `before`.
+    /// Checks the heads of the controller's image, and reads the objects that they did not have
+    /// `before`.
     fn check_heads(&mut self, before: &Image, invariants: &Invariants) -> CheckResult {
         let image = Arc::clone(&self.image);
         for (at, head) in image.tiering().heads_since(before.tiering()) {

@@ -1,4 +1,5 @@
-//! The store, the topics and the last checks that a history with tiered topics adds to the course of other histories.
+//! The store, the topics and the last checks that a history with tiered topics adds to the course
+//! of other histories.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,7 +47,8 @@ pub struct TieringCourse {
     passing: Option<TopicPartition>,
     /// The machines that have a wrong store, or no store.
     misconfigured: BTreeSet<usize>,
-    /// The controller's outgoing messages are blocked until this time. The fault that loses the controller waits for it.
+    /// The controller's outgoing messages are blocked until this time. The fault that loses the
+    /// controller waits for it.
     pub(super) muted_until: Option<Duration>,
     /// Whether the phase of faults is over. No operation begins after that phase.
     pub(super) has_ended: bool,
@@ -124,9 +126,11 @@ impl World {
         self.request(&ControllerRequest::AlterTopics { changes, validate_only: false })
     }
 
-    /// Switches tiering on, and returns the clients that a history with tiered topics has besides `roles`.
+    /// Switches tiering on, and returns the clients that a history with tiered topics has besides
+    /// `roles`.
     pub fn begin_tiering(&mut self, roles: &[Role]) -> Result<Vec<Role>, String> {
-        // The checks of transactions need all records that no reader has got. A mirror has no retention.
+        // The checks of transactions need all records that no reader has got. A mirror has no
+        // retention.
         let may_expire = self.transactions.is_none() && self.migration.is_none();
         let settings = choose_settings(may_expire, &mut self.planner);
         ensure(self.configure(&settings)?, || format!("vacuous: {settings:?} are refused"))?;
@@ -169,8 +173,8 @@ impl World {
         Ok(())
     }
 
-    /// The operator's regular work: attaches the store after a recovery, and resumes the uploads in the end. Meanwhile some
-    /// requests that have timed out arrive.
+    /// The operator's regular work: attaches the store after a recovery, and resumes the uploads in
+    /// the end. Meanwhile some requests that have timed out arrive.
     pub fn tend_store(&mut self) -> CheckResult {
         let Some(course) = &self.tiering else { return Ok(()) };
         let (bucket, has_ended) = (course.bucket.clone(), course.has_ended);
@@ -194,7 +198,8 @@ impl World {
         Ok(())
     }
 
-    /// Deleted records may have become a lost range, at which a consumer stops until its operator moves it.
+    /// Deleted records may have become a lost range, at which a consumer stops until its operator
+    /// moves it.
     fn skip_deleted(&mut self) {
         for client in &mut self.clients {
             if let Role::Consumer(consumer) = &mut client.role
@@ -203,7 +208,8 @@ impl World {
             {
                 consumer.disconnected();
                 consumer.seek(log.deleted);
-                // The operator has this offset from the current leader. A former leader may lack it.
+                // The operator has this offset from the current leader. A former leader may lack
+                // it.
                 if let Some(entry) = self.invariants.image().partition(consumer.at) {
                     client.leaders.learn_epoch(consumer.at, entry.leader_epoch);
                 }

@@ -1,7 +1,9 @@
-//! Fixed schedules of rare failures. Each one passes, and fails with the defects that it is meant to reveal.
+//! Fixed schedules of rare failures. Each one passes, and fails with the defects that it is meant
+//! to reveal.
 //!
-//! Only a unit test plants `lead-with-other-outcome`. It needs the loss of a committed marker, which the checks of transactions
-//! forbid. `upload-undecided` has a random history in `defects::seeded`.
+//! Only a unit test plants `lead-with-other-outcome`. It needs the loss of a committed marker,
+//! which the checks of transactions forbid. `upload-undecided` has a random history in
+//! `defects::seeded`.
 //!
 //! # The rules, each with its defect
 //!

@@ -1,8 +1,10 @@
-//! Histories with tiered topics: leaders upload and trim their logs, and the controller writes catalogs and sweeps the store.
+//! Histories with tiered topics: leaders upload and trim their logs, and the controller writes
+//! catalogs and sweeps the store.
 //!
-//! The seed chooses timers of less than a second, and objects of a few batches (`plan`). Besides the faults of any theme, the
-//! store fails (`bucket`), brokers lack it, and an operator switches tiering off, deletes records and topics, and elects replicas
-//! that are behind (`operations`). Besides the invariants of all histories, these hold:
+//! The seed chooses timers of less than a second, and objects of a few batches (`plan`). Besides
+//! the faults of any theme, the store fails (`bucket`), brokers lack it, and an operator switches
+//! tiering off, deletes records and topics, and elects replicas that are behind (`operations`).
+//! Besides the invariants of all histories, these hold:
 //!
 //! | invariant | checked by |
 //! |---|---|
@@ -14,8 +16,9 @@
 //! | The cluster knows the newest catalog unless it has lost metadata. Then no replica leads until the store is attached. | `checks` |
 //! | After the last fault, the newest catalog lists all records, and the store has only what the sweep must keep. | `course` |
 //!
-//! `scripted` has fixed schedules for the faults that other brokers have had, and `defects` those for the other planted defects.
-//! `ways_back` has drills, take-overs, and stores that lose objects or return to an older copy.
+//! `scripted` has fixed schedules for the faults that other brokers have had, and `defects` those
+//! for the other planted defects. `ways_back` has drills, take-overs, and stores that lose objects
+//! or return to an older copy.
 
 mod bucket;
 mod checks;

@@ -1,5 +1,5 @@
-//! Compares the objects in the store with the committed records. Each object is read once, and afterwards only compared with its
-//! former bytes.
+//! Compares the objects in the store with the committed records. Each object is read once, and
+//! afterwards only compared with its former bytes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -66,7 +66,8 @@ impl StoredObjects {
         self.bucket.inspect(self.objects.all(&chain)).map_err(|error| unreadable(&error))
     }
 
-    /// Checks the objects of a head, and returns their last record. Only the offsets below `excused_end` may be lost.
+    /// Checks the objects of a head, and returns their last record. Only the offsets below
+    /// `excused_end` may be lost.
     pub fn check(
         &mut self,
         (at, head): (TopicPartition, &Head),
@@ -148,7 +149,8 @@ impl StoredObjects {
         }
     }
 
-    /// Compares the transactions in the objects with the markers that were committed since the last call.
+    /// Compares the transactions in the objects with the markers that were committed since the last
+    /// call.
     pub fn check_outcomes(&mut self, invariants: &Invariants) -> CheckResult {
         for shown in std::mem::take(&mut self.undecided) {
             let later = invariants.committed(shown.at).iter().skip(place_of(shown.offset));

@@ -1,4 +1,5 @@
-//! The faults of the store, and the operator's requests that concern it. They happen beside the faults of the theme.
+//! The faults of the store, and the operator's requests that concern it. They happen beside the
+//! faults of the theme.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,15 +23,18 @@ use crate::world::{Event, World};
 /// The shortest time with operations. Records need about two seconds to leave the disks.
 const SPAN_MIN: Duration = Duration::from_secs(6);
 
-/// The time for which a replica is kept from its leader, so that it can be elected while it is behind.
+/// The time for which a replica is kept from its leader, so that it can be elected while it is
+/// behind.
 const STRANDED: Duration = Duration::from_secs(5);
 
-/// The time for which no broker gets the entries of a controller that is about to be lost. It suffices for a catalog.
+/// The time for which no broker gets the entries of a controller that is about to be lost. It
+/// suffices for a catalog.
 const MUTED: Duration = Duration::from_millis(1_500);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TierOperation {
-    /// Requests are refused, lose their responses, take effect long after their timeout, or return wrong bits.
+    /// Requests are refused, lose their responses, take effect long after their timeout, or return
+    /// wrong bits.
     FailingStore,
     /// All requests fail.
     Outage,
@@ -69,7 +73,8 @@ impl TierOperation {
 }
 
 impl World {
-    /// Spreads the operations over the time of the planned faults. Returns the time at which they end.
+    /// Spreads the operations over the time of the planned faults. Returns the time at which they
+    /// end.
     pub fn schedule_tier_operations(&mut self) -> Duration {
         let span = self.plan.end().saturating_sub(self.now).max(SPAN_MIN);
         let all = TierOperation::ALL.into_iter();
@@ -151,7 +156,8 @@ impl World {
         Ok(())
     }
 
-    /// Only after the readers of transactions have passed the store, because their checks need all records.
+    /// Only after the readers of transactions have passed the store, because their checks need all
+    /// records.
     pub(super) fn switch_tiering_off(&mut self) -> Result<bool, String> {
         let image = self.invariants.image();
         let is_read = |at| {
@@ -164,8 +170,9 @@ impl World {
         self.configure(&[(ENABLE, "false"), ("remote.log.delete.on.disable", "true")])
     }
 
-    /// Does the first half of `thalweg topic delete-records` for a tiered partition on this machine. The leader's retention does
-    /// the second half. Returns whether there are records to delete.
+    /// Does the first half of `thalweg topic delete-records` for a tiered partition on this
+    /// machine. The leader's retention does the second half. Returns whether there are records to
+    /// delete.
     pub fn delete_tiered(&mut self, index: usize, partition: &Partition, before: Offset) -> bool {
         match partition.delete_below(Some(before)) {
             Err(PartitionError::StartNotCommitted { epoch, log_start, .. }) => {
@@ -191,8 +198,9 @@ impl World {
         }
     }
 
-    /// Blocks the controller's outgoing messages, so that it can store a catalog that the other brokers' metadata lacks.
-    /// Returns whether the fault that loses the controller must still wait.
+    /// Blocks the controller's outgoing messages, so that it can store a catalog that the other
+    /// brokers' metadata lacks. Returns whether the fault that loses the controller must still
+    /// wait.
     pub fn mutes_controller(&mut self) -> bool {
         let Some(course) = &mut self.tiering else { return false };
         if let Some(until) = course.muted_until {
@@ -234,7 +242,8 @@ impl World {
         true
     }
 
-    /// The checks would take an acknowledgement of a former leader for a fault, so no such leader may run.
+    /// The checks would take an acknowledgement of a former leader for a fault, so no such leader
+    /// may run.
     fn elect_stranded(&mut self) -> Result<bool, String> {
         let Some(image) = self.controller().map(|it| it.core.image()) else { return Ok(false) };
         let stranded = |at: TopicPartition| {

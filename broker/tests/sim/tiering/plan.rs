@@ -63,7 +63,8 @@ pub struct StoreAccess {
     pub objects: Option<Objects>,
 }
 
-/// The settings of a tiered topic. Without `may_expire`, retention removes no record from the store.
+/// The settings of a tiered topic. Without `may_expire`, retention removes no record from the
+/// store.
 pub fn choose_settings(may_expire: bool, rng: &mut Rng) -> Vec<Setting> {
     let local = [
         ("local.retention.ms", "1"),

@@ -32,7 +32,8 @@ pub const MISSING: &str = "needs an object that is missing or overwritten";
 /// The guarantee that local retention follows the catalog.
 pub const UNLISTED: &str = "which the newest catalog lacks";
 
-/// Checks that the schedule passes, and that each defect breaks its guarantee in it or in the recovery after it.
+/// Checks that the schedule passes, and that each defect breaks its guarantee in it or in the
+/// recovery after it.
 pub fn assert_catches(defects: &[(Defect, &str)], settings: &[Setting], schedule: fn(&mut Script)) {
     assert_caught(defects, |_| {
         let mut script = Script::tiered(Script::setup(), settings);
@@ -42,7 +43,8 @@ pub fn assert_catches(defects: &[(Defect, &str)], settings: &[Setting], schedule
 }
 
 impl Script {
-    /// The partition of [`Script::new`] with tiering and these settings. The store has its first catalog.
+    /// The partition of [`Script::new`] with tiering and these settings. The store has its first
+    /// catalog.
     pub(super) fn tiered(setup: Setup, settings: &[Setting]) -> Self {
         let mut script = Self::new(setup.with_tiering());
         script.world.add_store(SimStore::new(0), Timing::OF_SCRIPTS);
@@ -63,7 +65,8 @@ impl Script {
         Role::Producer(producer)
     }
 
-    /// A new cluster with the same store, which it has not attached. Its checks know the records that are committed now.
+    /// A new cluster with the same store, which it has not attached. Its checks know the records
+    /// that are committed now.
     pub(super) fn second_cluster(&self) -> Self {
         let (world, at) = (Self::cluster(Self::setup().with_tiering(), 5), self.at);
         let mut second = Self { world, at };
@@ -122,7 +125,8 @@ impl Script {
         self.await_head("a catalog lists all records", |head| head.saved_end);
     }
 
-    /// Waits until the replica on this machine has no record left, and then has the consumer read all records from the store.
+    /// Waits until the replica on this machine has no record left, and then has the consumer read
+    /// all records from the store.
     pub(super) fn read_from_store(&mut self, machine: usize) {
         self.run_until("the disk has no record", |script| {
             let replica = script.world.machines[machine].partition(script.at);

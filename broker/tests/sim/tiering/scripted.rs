@@ -1,4 +1,5 @@
-//! Fixed schedules for the faults that other brokers have had, and for a second cluster on the same store.
+//! Fixed schedules for the faults that other brokers have had, and for a second cluster on the same
+//! store.
 
 use thalweg_broker::cluster::{ClusterReply, ControllerRequest};
 use thalweg_foundation::defects::Defect;
@@ -32,7 +33,8 @@ fn late_upload_overwrites_nothing_unless_defective() {
     });
 }
 
-/// Pulsar 17512 and 21686, Redpanda 9633: a commit timed out but took effect, and its object was cleaned up.
+/// Pulsar 17512 and 21686, Redpanda 9633: a commit timed out but took effect, and its object was
+/// cleaned up.
 #[test]
 fn lost_responses_cost_no_object_unless_defective() {
     assert_catches(&[(Defect::DiscardOnTimeout, MISSING)], &TRIMMED, |script| {
@@ -168,7 +170,8 @@ fn former_owner_yields_the_store_unless_defective() {
     });
 }
 
-/// The first catalog of the cluster would otherwise go to the empty folder, and all later objects with it.
+/// The first catalog of the cluster would otherwise go to the empty folder, and all later objects
+/// with it.
 #[test]
 fn take_over_waits_for_a_controller_with_the_store() {
     let mut original = Script::tiered(Script::setup(), &TRIMMED);
@@ -181,7 +184,8 @@ fn take_over_waits_for_a_controller_with_the_store() {
     restored.recover();
 }
 
-/// The records leave all disks between the leader's report of its damage and the search of the new replica.
+/// The records leave all disks between the leader's report of its damage and the search of the new
+/// replica.
 #[test]
 fn new_replica_marks_no_deleted_records_as_lost() {
     let mut script = Script::tiered(Script::setup(), &[]);

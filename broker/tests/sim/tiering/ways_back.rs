@@ -1,4 +1,5 @@
-//! Seeded schedules for the ways back from a disaster: drills, take-overs, and stores that lose objects.
+//! Seeded schedules for the ways back from a disaster: drills, take-overs, and stores that lose
+//! objects.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +42,8 @@ fn assert_keeps(script: &Script, before: &BTreeMap<String, Bytes>) {
     assert!(lost.is_empty(), "the way back has cost {lost:?}");
 }
 
-/// Checks that the disks keep all records while the store refuses the lost objects, and that it has all records afterwards.
+/// Checks that the disks keep all records while the store refuses the lost objects, and that it has
+/// all records afterwards.
 fn check_mending(script: &mut Script) {
     script.run_until("the loss is noticed", |script| script.head().suspicion.is_some());
     script.configure(&TRIMMED);

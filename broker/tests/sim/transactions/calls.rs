@@ -76,8 +76,9 @@ pub struct Copied {
 }
 
 impl Copied {
-    /// The key of records that a later transaction supersedes, so that compaction also removes committed records. Readers may
-    /// miss such a record, so the clients' history omits it. No other key is committed twice.
+    /// The key of records that a later transaction supersedes, so that compaction also removes
+    /// committed records. Readers may miss such a record, so the clients' history omits it. No
+    /// other key is committed twice.
     pub const SHARED_KEY: u32 = 0;
 
     pub fn of(record: &RecordRef<'_>) -> Self {

@@ -113,8 +113,8 @@ impl Replica<'_> {
         self.observed.records.get(offset)?.as_ref()
     }
 
-    /// The first offset at which the replica must know of the transaction. A replica that copies a compacted log never
-    /// learns of removed records.
+    /// The first offset at which the replica must know of the transaction. A replica that copies a
+    /// compacted log never learns of removed records.
     fn first_known(&self, span: &Span) -> Option<usize> {
         let is_deleted = |offset| offset < self.look.log_start && !self.checks.is_compacted;
         span.offsets.iter().copied().find(|it| is_deleted(*it) || self.record(*it).is_some())
@@ -172,8 +172,8 @@ impl Replica<'_> {
         self.check_removed()
     }
 
-    /// The log end, unless the replica has just started over inside a batch. It knows nothing of that batch until it has
-    /// copied the whole batch.
+    /// The log end, unless the replica has just started over inside a batch. It knows nothing of
+    /// that batch until it has copied the whole batch.
     fn whole_batches_end(&self) -> usize {
         let Look { log_start, log_end, .. } = self.look;
         match self.committed.get(log_end).map(|next| next.kind) {
@@ -199,7 +199,8 @@ impl Replica<'_> {
                 format!("a replay leaves no transaction of {producer:?} open")
             })?;
         }
-        // Compaction keeps only the last marker of a producer for certain, and a follower may not have reached it.
+        // Compaction keeps only the last marker of a producer for certain, and a follower may not
+        // have reached it.
         if self.checks.is_compacted && self.observed.matching < self.committed.len() {
             return Ok(());
         }
@@ -213,7 +214,8 @@ impl Replica<'_> {
         Ok(())
     }
 
-    /// Checks the aborted lists by their effect: a reader gets exactly the records of committed transactions.
+    /// Checks the aborted lists by their effect: a reader gets exactly the records of committed
+    /// transactions.
     fn compare_visible(&self, replay: &Replay) -> CheckResult {
         let (reader, below) = (self.partition.reader(), self.partition.last_stable_offset());
         let (mut from, mut found) = (reader.local_start(), Vec::new());
@@ -221,7 +223,8 @@ impl Replica<'_> {
             let read = reader.read_committed(from, 500, below, true);
             let read = read.map_err(|error| format!("cannot read at offset {from}: {error}"))?;
             if read.next() <= from {
-                // After a restart, the high watermark can lie inside a batch that compaction has merged.
+                // After a restart, the high watermark can lie inside a batch that compaction has
+                // merged.
                 let batch = reader.read(from, 1, reader.log_end(), true);
                 let is_inside = batch.is_ok_and(|it| it.next() > below);
                 ensure(is_inside, || format!("a read at offset {from} returned nothing"))?;
@@ -240,7 +243,8 @@ impl Replica<'_> {
         })
     }
 
-    /// Checks that only aborted and superseded records are missing, and only the markers of transactions without records.
+    /// Checks that only aborted and superseded records are missing, and only the markers of
+    /// transactions without records.
     fn check_removed(&self) -> CheckResult {
         let held = self.look.log_start..self.observed.matching;
         let is_removed = |offset: &usize| held.contains(offset) && self.record(*offset).is_none();

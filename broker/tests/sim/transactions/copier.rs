@@ -1,7 +1,9 @@
-//! An application that copies the input to the output, and commits its offsets in the same transactions.
+//! An application that copies the input to the output, and commits its offsets in the same
+//! transactions.
 //!
-//! It has one request in flight. At times it aborts, gives up a request, or crashes. After a crash, or once it is fenced, it
-//! pauses and returns as a new instance, which fences the other copier of its transactional id.
+//! It has one request in flight. At times it aborts, gives up a request, or crashes. After a crash,
+//! or once it is fenced, it pauses and returns as a new instance, which fences the other copier of
+//! its transactional id.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -35,7 +37,8 @@ pub struct Copier {
     next: Duration,
     position: Offset,
     records: u32,
-    /// The end of the faults. From then on, one copier of each id works without mishaps, and the other stops.
+    /// The end of the faults. From then on, one copier of each id works without mishaps, and the
+    /// other stops.
     pub calm_from: Duration,
     /// The offset that the group had after the end of the faults.
     final_offset: Option<u64>,
@@ -169,8 +172,8 @@ impl Copier {
             self.fencings += u64::from(code == ErrorCode::ProducerFenced);
             self.restart(now, rng);
         } else if is_in_transaction && (!code.is_retriable() || self.has_mishap(6, now, rng)) {
-            // Only a higher epoch makes an abandoned request harmless. An abort raises it with the new protocol, but the
-            // abort may come too late if a commit was requested.
+            // Only a higher epoch makes an abandoned request harmless. An abort raises it with the
+            // new protocol, but the abort may come too late if a commit was requested.
             let aborts = !matches!(step, Step::End(_)) && code.is_retriable();
             let abort = aborts.then_some(Step::End(Marker::Abort));
             let init = (!aborts || !self.session.is_new_protocol).then_some(Step::Init);
@@ -199,7 +202,8 @@ impl Copier {
         self.journal.transactions.push(transaction);
 
         let is_doomed = self.has_mishap(4, now, rng);
-        // A doomed transaction repeats committed keys, whose records compaction must keep all the same.
+        // A doomed transaction repeats committed keys, whose records compaction must keep all the
+        // same.
         let key = |offset: i64| if is_doomed { offset / 2 } else { offset };
         let first_key = self.number.div_ceil(2) * KEYS_PER_GROUP;
         let mut batches = vec![Vec::new(); rng.usize(1..=3)];

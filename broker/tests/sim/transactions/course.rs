@@ -1,4 +1,5 @@
-//! The topics, clients and checks that a history with transactions adds to the course of other histories.
+//! The topics, clients and checks that a history with transactions adds to the course of other
+//! histories.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -50,7 +51,8 @@ pub struct Transactions {
 }
 
 impl World {
-    /// Creates the output with this name according to the plan, and the input and the shards with the same replicas.
+    /// Creates the output with this name according to the plan, and the input and the shards with
+    /// the same replicas.
     pub fn create_transaction_topics(&mut self, name: &str, plan: TopicPlan) -> CheckResult {
         self.history.log(Node::Broker(0), || format!("{:?}, {plan:?}", self.theme));
         let input = TopicPlan { partitions: 1, is_compacted: false, ..plan.clone() };
@@ -104,7 +106,8 @@ impl World {
         holds.pass(envelope, (self.now, checks.decisions.len()), &mut self.rng)
     }
 
-    /// Checks the broker on this machine after an event, and releases the held messages that are due.
+    /// Checks the broker on this machine after an event, and releases the held messages that are
+    /// due.
     pub fn check_transactions(&mut self, index: usize) -> CheckResult {
         let Some(Transactions { layout, holds, checks, .. }) = &mut self.transactions else {
             return Ok(());
@@ -144,8 +147,8 @@ impl World {
         }
     }
 
-    /// The offset below which an operator may delete records, if it is not the high watermark. Only output that was read may
-    /// go: the checks need every other record.
+    /// The offset below which an operator may delete records, if it is not the high watermark. Only
+    /// output that was read may go: the checks need every other record.
     pub fn deletable_end(&self, at: TopicPartition) -> Option<Offset> {
         self.transactions.as_ref().filter(|_| !self.is_mirrored(at))?;
         let position = self.clients.iter().find_map(|client| match &client.role {
@@ -155,7 +158,8 @@ impl World {
         Some(position.unwrap_or(Offset::ZERO))
     }
 
-    /// Whether no message is held, no transaction is open or ending, and every last stable offset is at the end of its log.
+    /// Whether no message is held, no transaction is open or ending, and every last stable offset
+    /// is at the end of its log.
     pub fn have_transactions_ended(&self) -> bool {
         let Some(Transactions { layout, holds, .. }) = &self.transactions else { return true };
         let is_idle = |shard: &TopicPartition| {
@@ -204,7 +208,8 @@ impl World {
         Err(text)
     }
 
-    /// Adds the figures of this history to the totals. A recorded history gets the committed output and decisions, too.
+    /// Adds the figures of this history to the totals. A recorded history gets the committed output
+    /// and decisions, too.
     pub fn count_transactions(&mut self) {
         let Some(Transactions { holds, checks, .. }) = &self.transactions else { return };
         let totals = &mut self.totals.transactions;

@@ -1,4 +1,5 @@
-//! Fixed schedules of rare failures. Each one passes, and fails with each of the defects that it is meant to reveal.
+//! Fixed schedules of rare failures. Each one passes, and fails with each of the defects that it is
+//! meant to reveal.
 
 use thalweg_broker::coordinator::{Answer, Request};
 use thalweg_foundation::defects::Defect;
@@ -127,8 +128,9 @@ fn deposed_leader_aborts_a_supposed_orphan() {
     });
 }
 
-/// Commits a transaction at the successor of a coordinator that still runs. The deposed coordinator's first write holds back
-/// all its later answers, so each request to it needs a schedule of its own.
+/// Commits a transaction at the successor of a coordinator that still runs. The deposed
+/// coordinator's first write holds back all its later answers, so each request to it needs a
+/// schedule of its own.
 fn commit_at_successor(script: &mut TransactionScript) {
     script.succeed(&script.write(1));
     script.depose(COORDINATOR, script.shard());

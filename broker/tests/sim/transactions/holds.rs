@@ -1,4 +1,5 @@
-//! Holds messages back, as a congested connection or a suspended thread does, so that they arrive in a later transaction.
+//! Holds messages back, as a congested connection or a suspended thread does, so that they arrive
+//! in a later transaction.
 
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use thalweg_broker::coordinator::{Answer, Request, TransactionRequest};
 use super::calls::{Body, Reply};
 use crate::messages::{Envelope, Message};
 
-/// The longest time for which a random message is held: it arrives before its caller forgets the call.
+/// The longest time for which a random message is held: it arrives before its caller forgets the
+/// call.
 const HOLD_MAX: Duration = Duration::from_secs(8);
 
 /// The maximum number of random messages that are held at a time.
@@ -32,7 +34,8 @@ pub struct Holds {
 }
 
 impl Holds {
-    /// Returns the message unless it is held. `decisions` is the number of committed decisions so far.
+    /// Returns the message unless it is held. `decisions` is the number of committed decisions so
+    /// far.
     pub fn pass(
         &mut self,
         envelope: Envelope,

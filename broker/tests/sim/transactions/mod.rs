@@ -1,8 +1,10 @@
-//! Histories with transactions: brokers also run coordinators, and clients copy a topic exactly once.
+//! Histories with transactions: brokers also run coordinators, and clients copy a topic exactly
+//! once.
 //!
-//! Two transactional ids copy the same input, each for its own group. Each id has two instances, which fence each other
-//! (`copier`). Readers follow the output with `read_committed` (`reader`). Besides the faults of other histories, single
-//! messages are held until a transaction has ended (`holds`). Besides the invariants of all histories, these hold:
+//! Two transactional ids copy the same input, each for its own group. Each id has two instances,
+//! which fence each other (`copier`). Readers follow the output with `read_committed` (`reader`).
+//! Besides the faults of other histories, single messages are held until a transaction has ended
+//! (`holds`). Besides the invariants of all histories, these hold:
 //!
 //! | invariant | checked by |
 //! |---|---|
@@ -13,7 +15,8 @@
 //! | After the last fault every transaction ends, and the whole input is copied. | `course` |
 //! | The clients have seen no anomaly: see `thalweg_test::history::check_transactions`. | `course` |
 //!
-//! `scripted` has fixed schedules for rare failures, and `defects` plants defects in such schedules.
+//! `scripted` has fixed schedules for rare failures, and `defects` plants defects in such
+//! schedules.
 
 mod calls;
 mod checks;

@@ -13,7 +13,8 @@ use crate::messages::{ClientRequest, ClientResponse};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The records from `from` on that a client returns to its application, and the offset at which it reads on.
+/// The records from `from` on that a client returns to its application, and the offset at which it
+/// reads on.
 pub fn visible_records(
     batches: Bytes,
     aborted: &[AbortedTransaction],

@@ -1,4 +1,5 @@
-//! The transactions of a log according to a full replay, independent of the product's producer state and aborted index.
+//! The transactions of a log according to a full replay, independent of the product's producer
+//! state and aborted index.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +55,8 @@ impl Replay {
         }
     }
 
-    /// Checks and applies a committed record. No history loses committed records, so no transaction is a true orphan.
+    /// Checks and applies a committed record. No history loses committed records, so no transaction
+    /// is a true orphan.
     pub fn commit(&mut self, record: &Record, decisions: &mut Decisions) -> CheckResult {
         match record.kind {
             Kind::Shard(Some(outcome)) => {

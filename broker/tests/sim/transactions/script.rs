@@ -1,4 +1,5 @@
-//! Drives one transactional id request by request, while the invariants of random histories are checked after every step.
+//! Drives one transactional id request by request, while the invariants of random histories are
+//! checked after every step.
 
 use std::ops::{Deref, DerefMut, Range};
 use std::time::Duration;
@@ -22,7 +23,8 @@ use crate::setup::Setup;
 use crate::topic::TopicPlan;
 use crate::world::World;
 
-/// The machine that leads the shard of the transactional id. Machine 0 runs the controller and leads the group's shard.
+/// The machine that leads the shard of the transactional id. Machine 0 runs the controller and
+/// leads the group's shard.
 pub const COORDINATOR: usize = 1;
 
 /// The machine that leads the output.
@@ -198,7 +200,8 @@ impl TransactionScript {
         self.hold_from(machine, |message| matches!(message, Message::Fetched(..)));
     }
 
-    /// Lets only the calls of transactions reach or leave this machine, and waits until another machine leads `at`.
+    /// Lets only the calls of transactions reach or leave this machine, and waits until another
+    /// machine leads `at`.
     pub fn depose(&mut self, machine: usize, at: TopicPartition) {
         self.world.network.held_voter = Some(machine);
         self.hold(move |it| {

@@ -72,7 +72,8 @@ impl Session {
         }
     }
 
-    /// Each request has its own connection, because the network may deliver it twice, which no real connection does.
+    /// Each request has its own connection, because the network may deliver it twice, which no real
+    /// connection does.
     pub fn request(&self, step: &Step, number: u64) -> Body {
         let (Names { id, group }, input) = (self.names, self.layout.input);
         let (connection, enlists) = (ConnectionNumber(number), self.is_new_protocol);

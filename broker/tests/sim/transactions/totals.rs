@@ -9,7 +9,8 @@ pub struct TransactionTotals {
     /// Of the aborts.
     pub timeouts: u64,
     pub fencings: u64,
-    /// The number of requests that a coordinator held until the markers of the previous transaction were confirmed.
+    /// The number of requests that a coordinator held until the markers of the previous transaction
+    /// were confirmed.
     pub waits: u64,
     /// The number of messages that were held across the end of a transaction.
     pub held: u64,
@@ -28,7 +29,8 @@ impl TransactionTotals {
         self.comparisons += other.comparisons;
     }
 
-    /// Fails if one of the events never happened, because the histories then prove nothing about it.
+    /// Fails if one of the events never happened, because the histories then prove nothing about
+    /// it.
     pub fn assert_not_vacuous(&self) {
         let Self { commits, aborts, timeouts, fencings, waits, held, comparisons } = *self;
         let counts = [commits, aborts, timeouts, fencings, waits, held, comparisons];

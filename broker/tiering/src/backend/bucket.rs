@@ -1,4 +1,5 @@
-//! Sets up `object_store` for the bucket of one of the three clouds. Reads files, but sends no request.
+//! Sets up `object_store` for the bucket of one of the three clouds. Reads files, but sends no
+//! request.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The HTTP client of `object_store`: a pool of connections, and a guard that allows only known hosts. Follows no redirect.
+//! The HTTP client of `object_store`: a pool of connections, and a guard that allows only known
+//! hosts. Follows no redirect.
 
 use std::error::Error;
 use std::sync::{Arc, Mutex};
@@ -37,7 +38,8 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(15);
 const BODY_BYTES_MAX: usize = 1 << 31;
 const ERROR_BYTES_MAX: usize = 64 << 10;
 
-/// The memory that a response gets for the length that it announces. A longer body grows as it arrives.
+/// The memory that a response gets for the length that it announces. A longer body grows as it
+/// arrives.
 const ANNOUNCED_BYTES_MAX: usize = 64 << 20;
 
 /// The hosts that may get requests.
@@ -167,7 +169,8 @@ impl Connector {
     }
 }
 
-/// Copies each piece as it arrives, so that the connection reuses its buffer, and the body is in memory only once.
+/// Copies each piece as it arrives, so that the connection reuses its buffer, and the body is in
+/// memory only once.
 async fn receive(mut body: Limited<Incoming>) -> Result<Bytes, Box<dyn Error + Send + Sync>> {
     let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
     let mut bytes = Vec::with_capacity(announced.min(ANNOUNCED_BYTES_MAX));

@@ -1,4 +1,5 @@
-//! The credentials file: lines of `NAME=value`, as shells, `.env` files and editors on Windows write them.
+//! The credentials file: lines of `NAME=value`, as shells, `.env` files and editors on Windows
+//! write them.
 //!
 //! No message shows a part of the file, because any line may be a secret.
 

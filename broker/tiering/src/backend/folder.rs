@@ -1,6 +1,7 @@
 //! A folder as a store, which may be unmounted at any moment.
 //!
-//! The mount point is then an empty folder that takes writes and confirms them, until the next mount hides them.
+//! The mount point is then an empty folder that takes writes and confirms them, until the next
+//! mount hides them.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
@@ -23,8 +24,8 @@ impl Folder {
         Self { root, with_catalogs: Mutex::new(None) }
     }
 
-    /// Refuses any request to a missing folder, which a write would create, and a write to a folder that has taken the place
-    /// of the folder with the catalogs. Blocks on the file system.
+    /// Refuses any request to a missing folder, which a write would create, and a write to a folder
+    /// that has taken the place of the folder with the catalogs. Blocks on the file system.
     pub(super) fn check(&self, operation: Operation) -> Result<(), Failure> {
         let root = self.root.display();
         let Some(found) = self.root.metadata().ok().filter(std::fs::Metadata::is_dir) else {

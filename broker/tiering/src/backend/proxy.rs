@@ -1,4 +1,5 @@
-//! The way to a store through an HTTP proxy. TLS passes the proxy in a tunnel, so the proxy sees no records.
+//! The way to a store through an HTTP proxy. TLS passes the proxy in a tunnel, so the proxy sees no
+//! records.
 
 use hyper::header::HeaderValue;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -14,7 +15,8 @@ const HEAD_BYTES_MAX: usize = 16 << 10;
 #[derive(Clone, Debug)]
 pub(super) struct Proxy {
     pub(super) address: Origin,
-    /// The only origin without TLS that is reached through the proxy. A cloud's metadata service must not be.
+    /// The only origin without TLS that is reached through the proxy. A cloud's metadata service
+    /// must not be.
     pub(super) store: Option<Origin>,
     /// Marked as sensitive, so that no log shows it.
     pub(super) authorization: Option<HeaderValue>,

@@ -18,7 +18,8 @@ use crate::store::{
     Cause, Condition, Content, Listed, Listing, Operation, Part, Reply, Store, StoreError, Version,
 };
 
-/// A bucket or a folder. Makes one attempt without a deadline: use it through a [`StoreClient`](crate::StoreClient).
+/// A bucket or a folder. Makes one attempt without a deadline: use it through a
+/// [`StoreClient`](crate::StoreClient).
 pub struct Backend {
     options: StoreOptions,
     target: RwLock<Target>,
@@ -39,12 +40,14 @@ struct Address {
 }
 
 impl Backend {
-    /// Checks the options and reads their files, but does not use the store: a broker must start while its store is down.
+    /// Checks the options and reads their files, but does not use the store: a broker must start
+    /// while its store is down.
     pub fn open(options: &StoreOptions) -> Result<Self, OpenError> {
         Ok(Self { options: options.clone(), target: RwLock::new(Target::open(options)?) })
     }
 
-    /// Reads the credentials and the CAs again, and blocks meanwhile. After an error, the previous files stay in use.
+    /// Reads the credentials and the CAs again, and blocks meanwhile. After an error, the previous
+    /// files stay in use.
     pub fn reload(&self) -> Result<(), OpenError> {
         // A folder has neither, and must keep what it knows about its mount.
         if let bucket @ Target::Bucket { .. } = Target::open(&self.options)? {
@@ -156,7 +159,8 @@ impl Address {
         Ok(Version { tag: written.e_tag, generation: written.version })
     }
 
-    /// A file system cannot compare and rename at once, so conditional writers exclude each other with a lock.
+    /// A file system cannot compare and rename at once, so conditional writers exclude each other
+    /// with a lock.
     async fn replace_file(
         &self,
         root: std::path::PathBuf,

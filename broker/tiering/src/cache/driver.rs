@@ -1,7 +1,8 @@
 //! Serves reads from cached blocks, and runs the loads on the runtime of the store.
 //!
-//! A miss starts a task that finds the block, waits in line for memory and loads the block. The end of a load wakes all readers
-//! that wait for an offset of its block, whichever task they have started.
+//! A miss starts a task that finds the block, waits in line for memory and loads the block. The end
+//! of a load wakes all readers that wait for an offset of its block, whichever task they have
+//! started.
 
 use std::future::poll_fn;
 use std::ops::Range;
@@ -26,7 +27,8 @@ use super::misses::{Misses, POSITIONS_MAX};
 use crate::objects::{Chain, Objects, RemoteError, check_range};
 use crate::store::{Cause, Operation, Part, Store, StoreClient, StoreError};
 
-/// Responses release their bytes without a notice, so the first load in line looks for memory at this interval.
+/// Responses release their bytes without a notice, so the first load in line looks for memory at
+/// this interval.
 const MEMORY_POLL: Duration = Duration::from_millis(5);
 
 /// The trailers get this fraction of the memory.
@@ -35,7 +37,8 @@ const TRAILERS_DIVISOR: usize = 8;
 /// A run of blocks that one request reads ahead has at most this fraction of the memory.
 const RUN_DIVISOR: u64 = 16;
 
-/// The most trailers that are loaded ahead of one reader. A small object needs two requests in a row.
+/// The most trailers that are loaded ahead of one reader. A small object needs two requests in a
+/// row.
 const TRAILERS_AHEAD_MAX: u64 = 24;
 
 #[derive(Clone, Copy, Debug)]
@@ -81,7 +84,8 @@ struct Shared {
     began: Instant,
     state: Mutex<State>,
     run_bytes_max: u64,
-    /// Held while a run is copied into its blocks, and so is in memory twice. The ledger leaves room for one run.
+    /// Held while a run is copied into its blocks, and so is in memory twice. The ledger leaves
+    /// room for one run.
     copying: Mutex<()>,
     /// Held by the load that gets memory next. Tokio's mutex serves in order.
     line: tokio::sync::Mutex<()>,
@@ -124,7 +128,8 @@ impl Cache {
         self.shared.state.locked().ledger.bytes()
     }
 
-    /// Reads from one block. Returns `None` if the block has to be loaded; the load outlives the caller, and wakes `waker`.
+    /// Reads from one block. Returns `None` if the block has to be loaded; the load outlives the
+    /// caller, and wakes `waker`.
     pub fn read(
         &self,
         request: &CacheRead,
@@ -145,13 +150,15 @@ impl Cache {
         read.map(Some)
     }
 
-    /// The largest timestamp in the block of `offset`. Never waits: the time is unknown until the trailer is loaded.
+    /// The largest timestamp in the block of `offset`. Never waits: the time is unknown until the
+    /// trailer is loaded.
     pub fn time_at(&self, chain: &Chain, offset: Offset) -> Option<TimestampMs> {
         let trailer = self.shared.early_trailers.get_or_load(*chain, offset)?;
         Some(trailer.blocks_from(offset).first()?.largest_timestamp)
     }
 
-    /// The first record with a timestamp of `time` or later; see [`Block::first_at_time`]. The caller sets the deadline.
+    /// The first record with a timestamp of `time` or later; see [`Block::first_at_time`]. The
+    /// caller sets the deadline.
     pub async fn offset_at_time(
         &self,
         chain: &Chain,
@@ -163,7 +170,8 @@ impl Cache {
         self.objects().offset_at_time(chain, time, consumer, block_at).await
     }
 
-    /// The record with the largest timestamp, or the first of several. The caller sets the deadline.
+    /// The record with the largest timestamp, or the first of several. The caller sets the
+    /// deadline.
     pub async fn max_timestamp(
         &self,
         chain: &Chain,
@@ -173,7 +181,8 @@ impl Cache {
         self.objects().max_timestamp(chain, block_at).await
     }
 
-    /// Waits for a block. It then counts as read in part: a consumer often begins there, but other loads may evict it.
+    /// Waits for a block. It then counts as read in part: a consumer often begins there, but other
+    /// loads may evict it.
     async fn block_at(
         &self,
         chain: Chain,
@@ -312,7 +321,8 @@ impl Shared {
         }
     }
 
-    /// Claims the first blocks, for one request of about `bytes`. Takes no memory for which a load waits.
+    /// Claims the first blocks, for one request of about `bytes`. Takes no memory for which a load
+    /// waits.
     fn claim_run(&self, demand: &Demand, entries: &[BlockEntry], bytes: u64) -> Vec<BlockEntry> {
         let is_queue_waiting =
             demand.purpose == Purpose::Queue && self.queue_line.try_lock().is_err();
@@ -354,7 +364,8 @@ impl Shared {
         }
     }
 
-    /// Loads a run of several blocks with one request. The caller loads each block that the result lacks.
+    /// Loads a run of several blocks with one request. The caller loads each block that the result
+    /// lacks.
     async fn intact_blocks(
         &self,
         trailer: &Trailer,

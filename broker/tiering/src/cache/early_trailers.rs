@@ -16,7 +16,8 @@ use crate::store::StoreClient;
 pub(super) struct EarlyTrailers {
     client: StoreClient,
     objects: Objects,
-    /// The offsets whose trailers are being loaded. Beyond [`POSITIONS_MAX`], no further load starts.
+    /// The offsets whose trailers are being loaded. Beyond [`POSITIONS_MAX`], no further load
+    /// starts.
     loading: Arc<Mutex<BTreeSet<(TopicPartition, Offset)>>>,
 }
 
@@ -25,7 +26,8 @@ impl EarlyTrailers {
         Self { client, objects, loading: Arc::default() }
     }
 
-    /// The trailer of the object with `offset`, if it is cached. Otherwise starts to load it, unless an earlier call has.
+    /// The trailer of the object with `offset`, if it is cached. Otherwise starts to load it,
+    /// unless an earlier call has.
     pub(super) fn get_or_load(&self, chain: Chain, offset: Offset) -> Option<Arc<Trailer>> {
         let (key, mut loading) = ((chain.partition, offset), self.loading.locked());
         if !chain.contains(offset) || loading.contains(&key) || loading.len() >= POSITIONS_MAX {

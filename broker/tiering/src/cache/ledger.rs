@@ -1,5 +1,5 @@
-//! The memory of the cache: which block may be loaded, which blocks are evicted for it, and how far a reader reads ahead.
-//! Reads no clock and sends no request.
+//! The memory of the cache: which block may be loaded, which blocks are evicted for it, and how far
+//! a reader reads ahead. Reads no clock and sends no request.
 //!
 //! | a block that no response holds | is evicted for |
 //! |---|---|
@@ -8,8 +8,8 @@
 //! | was read in part | the same, if the other blocks are not enough |
 //! | was loaded for a waiting reader, and is unread | no load, so that every load leads to progress |
 //!
-//! The 10 s of such a block count from its reader's last request. Otherwise the loads of a consumer that has left would hold up
-//! all other loads, for 10 s each time that they fill the cache.
+//! The 10 s of such a block count from its reader's last request. Otherwise the loads of a consumer
+//! that has left would hold up all other loads, for 10 s each time that they fill the cache.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -28,8 +28,8 @@ const WAKE_TIME: Duration = Duration::from_millis(200);
 /// A smaller block counts with this size, which bounds the number of blocks.
 pub(super) const CHARGE_MIN: u64 = 64 << 10;
 
-/// Read-ahead grows to this number of requests, of at most `REQUEST_BYTES_MAX` each. The blocks of two of them are usually
-/// loaded and wait for their reader, so four requests are in flight.
+/// Read-ahead grows to this number of requests, of at most `REQUEST_BYTES_MAX` each. The blocks of
+/// two of them are usually loaded and wait for their reader, so four requests are in flight.
 const REQUESTS_AHEAD: u64 = 6;
 pub(super) const REQUEST_BYTES_MAX: u64 = 8 << 20;
 
@@ -40,7 +40,8 @@ pub enum Purpose {
     Queue,
 }
 
-/// An offset of a partition. An attach may give an offset other records, but also starts a leader epoch.
+/// An offset of a partition. An attach may give an offset other records, but also starts a leader
+/// epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Position {
     pub(super) partition: TopicPartition,
@@ -122,7 +123,8 @@ impl Ledger {
         slot.block.clone().map_or(Lookup::Loading, Lookup::Ready)
     }
 
-    /// A read from `position` has reached `next`. Returns the bytes to read ahead if it is the first read to finish the block.
+    /// A read from `position` has reached `next`. Returns the bytes to read ahead if it is the
+    /// first read to finish the block.
     pub(super) fn advance(
         &mut self,
         position: Position,
@@ -143,7 +145,8 @@ impl Ledger {
         Some(slot.window)
     }
 
-    /// The offset and the size of the next request that keeps `window` bytes ahead of `position`, if a request is due.
+    /// The offset and the size of the next request that keeps `window` bytes ahead of `position`,
+    /// if a request is due.
     pub(super) fn next_ahead(&self, mut position: Position, window: u64) -> Option<(Offset, u64)> {
         let (mut ahead, request) = (0, window / REQUESTS_AHEAD);
         while ahead + request <= window {
@@ -185,8 +188,8 @@ impl Ledger {
         Claim::Granted
     }
 
-    /// Ends the load of the block that ends at `end`; without a block if the load has failed. `asked` is the time of the last
-    /// request of the readers that wait for it.
+    /// Ends the load of the block that ends at `end`; without a block if the load has failed.
+    /// `asked` is the time of the last request of the readers that wait for it.
     pub(super) fn fill(
         &mut self,
         end: Position,

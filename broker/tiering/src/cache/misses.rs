@@ -13,7 +13,8 @@ use crate::objects::RemoteError;
 /// Further readers get a retriable error.
 pub(super) const POSITIONS_MAX: usize = 1 << 16;
 
-/// Beyond this number, the oldest waker of a position is woken early. Its request has probably ended.
+/// Beyond this number, the oldest waker of a position is woken early. Its request has probably
+/// ended.
 const WAKERS_MAX: usize = 1024;
 
 /// The time for which an error waits for its reader.
@@ -22,8 +23,8 @@ const ERROR_KEPT: Duration = Duration::from_secs(10);
 /// The time for which an error is repeated, so that a retrying reader cannot flood the store.
 const ERROR_REPEATED: Duration = Duration::from_secs(1);
 
-/// If the load after an error takes longer, its readers get that error again. Otherwise they would get empty responses for most
-/// of an outage, and never report it.
+/// If the load after an error takes longer, its readers get that error again. Otherwise they would
+/// get empty responses for most of an outage, and never report it.
 const RETRY_AWAITED: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -38,7 +39,8 @@ struct Wait {
 #[derive(Debug, Default)]
 pub(super) struct Misses {
     waiting: BTreeMap<Position, Wait>,
-    /// Each error with the time from which a reader starts a new load. It is forgotten [`ERROR_KEPT`] after that time.
+    /// Each error with the time from which a reader starts a new load. It is forgotten
+    /// [`ERROR_KEPT`] after that time.
     failed: BTreeMap<Position, (RemoteError, Monotonic)>,
 }
 

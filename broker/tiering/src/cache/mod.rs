@@ -1,10 +1,11 @@
 //! The cache of blocks, through which consumers, queues and lookups by time read remote records.
 //!
-//! `ledger.rs` decides which blocks get memory, `misses.rs` keeps the readers that wait, and `driver.rs` runs the loads.
-//! `early_trailers.rs` loads trailers for which nobody waits.
+//! `ledger.rs` decides which blocks get memory, `misses.rs` keeps the readers that wait, and
+//! `driver.rs` runs the loads. `early_trailers.rs` loads trailers for which nobody waits.
 //!
-//! Invariants: a load reserves its bytes first, and they count until no response holds them; the reserved bytes exceed the
-//! limit only for a single block; queues have at most half of them; a read never waits for the store.
+//! Invariants: a load reserves its bytes first, and they count until no response holds them; the
+//! reserved bytes exceed the limit only for a single block; queues have at most half of them; a
+//! read never waits for the store.
 
 mod driver;
 mod early_trailers;

@@ -120,7 +120,8 @@ impl Loader {
                 "it was stored again when the disks no longer had these records".to_owned();
             return Err(RemoteError::Damaged { key, offsets: entry.offsets.clone(), problem });
         }
-        // The block must hold no more memory than its size. This copies the bytes only if they share their memory.
+        // The block must hold no more memory than its size. This copies the bytes only if they
+        // share their memory.
         let check =
             |bytes: Bytes| Block::new(trailer, entry, Vec::from(bytes).into_boxed_slice().into());
         let block =
@@ -188,7 +189,8 @@ pub(super) async fn load_trailer(
     }
 }
 
-/// Loads a range of an object, and once more if `check` refuses the bytes. Damage costs the `offsets`.
+/// Loads a range of an object, and once more if `check` refuses the bytes. Damage costs the
+/// `offsets`.
 pub(super) async fn load<T>(
     store: &dyn Store,
     key: String,
@@ -205,7 +207,8 @@ pub(super) async fn load<T>(
             },
             Err(error) if error.cause == Cause::Short => "it is too short".to_owned(),
             Err(error) if error.cause == Cause::Missing => {
-                // In a wrong or unmounted store every object is missing. Consumers must not be told to skip them.
+                // In a wrong or unmounted store every object is missing. Consumers must not be told
+                // to skip them.
                 if is_repeated && store.list(CATALOG_FOLDER).await?.objects.is_empty() {
                     return Err(StoreError { cause: Cause::NoCatalog, ..error }.into());
                 }

@@ -1,7 +1,7 @@
 //! Finding, reading and verifying the objects of a partition.
 //!
-//! Uses no clock and starts no task. Over a store that replies at once every future is ready at once, so the simulator runs
-//! this code unchanged.
+//! Uses no clock and starts no task. Over a store that replies at once every future is ready at
+//! once, so the simulator runs this code unchanged.
 
 mod error;
 mod loader;

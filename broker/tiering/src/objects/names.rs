@@ -14,8 +14,8 @@ use crate::store::{Cause, Part, Store, StoreError};
 /// The random number in the name of a loss mark.
 const LOSS_MARK: u64 = u64::MAX;
 
-/// The name of a *loss mark*: a note beside an object that was stored again without its records below `end`. The names alone
-/// would otherwise hide that loss.
+/// The name of a *loss mark*: a note beside an object that was stored again without its records
+/// below `end`. The names alone would otherwise hide that loss.
 pub const fn loss_mark(object: ObjectName, end: Offset) -> ObjectName {
     ObjectName { end, random: LOSS_MARK, ..object }
 }

@@ -18,8 +18,8 @@ const BLOCKS_MAX: usize = 16;
 const SMALL_OFFSETS_MAX: i64 = 10_000;
 
 impl Objects {
-    /// Reads the last blocks, backwards. If that leaves blocks unread, adds the aborts that the last trailer has, and
-    /// [`PendingMarker::UNKNOWN_COMMITS`] for all other transactions.
+    /// Reads the last blocks, backwards. If that leaves blocks unread, adds the aborts that the
+    /// last trailer has, and [`PendingMarker::UNKNOWN_COMMITS`] for all other transactions.
     pub async fn find_pending_markers(
         &self,
         chain: &Chain,
@@ -64,7 +64,8 @@ impl Objects {
         Ok(pending)
     }
 
-    /// The first offset and the headers of the block that ends at `end`; `None` if it cannot be read.
+    /// The first offset and the headers of the block that ends at `end`; `None` if it cannot be
+    /// read.
     async fn block_before(&self, chain: &Chain, end: Offset) -> Option<(Offset, Vec<BatchHeader>)> {
         let last = end.plus(-1);
         let start = self.find(chain, last).await.ok()?.blocks_from(last).first()?.offsets.start;

@@ -177,7 +177,8 @@ impl Objects {
         Ok(oldest)
     }
 
-    /// All objects from the log start on. Fails if a list is damaged, so that the sweep never relies on a guess.
+    /// All objects from the log start on. Fails if a list is damaged, so that the sweep never
+    /// relies on a guess.
     pub async fn all(&self, chain: &Chain) -> Result<Vec<ObjectRef>, RemoteError> {
         self.below(chain, chain.last.name.end).await
     }
@@ -193,7 +194,8 @@ impl Objects {
         Walk::new(&self.loader, chain, chain.log_start).collect_below(chain.last.name.end).await
     }
 
-    /// The trailer of the object with `offset`, which must lie between the log start and the remote end.
+    /// The trailer of the object with `offset`, which must lie between the log start and the remote
+    /// end.
     pub async fn find(&self, chain: &Chain, offset: Offset) -> Result<Arc<Trailer>, RemoteError> {
         assert!(chain.contains(offset), "offset {offset} is not in {chain:?}");
         let mut object = Walk::new(&self.loader, chain, offset).next().await?;
@@ -205,7 +207,8 @@ impl Objects {
         self.loader.trailer(chain.partition, object.expect("objects leave no gap")).await
     }
 
-    /// Looks at `count` objects from `from` on, and returns the first offset of each whose trailer is not cached.
+    /// Looks at `count` objects from `from` on, and returns the first offset of each whose trailer
+    /// is not cached.
     pub(crate) async fn uncached(&self, chain: &Chain, from: Offset, count: u64) -> Vec<Offset> {
         let mut walk = Walk::new(&self.loader, chain, from);
         let mut offsets = Vec::new();
@@ -237,7 +240,8 @@ impl Objects {
         self.loader.block(trailer, entry).await
     }
 
-    /// Reads the object from the store, never from a cache, and reports its first damage from the offset `from` on.
+    /// Reads the object from the store, never from a cache, and reports its first damage from the
+    /// offset `from` on.
     pub async fn verify(
         &self,
         partition: TopicPartition,
@@ -274,8 +278,8 @@ impl Objects {
         times::largest(&self.loader, chain, block_at).await
     }
 
-    /// The base offsets of the object's batches that may have the key, in rising order. `None` if the object must be scanned,
-    /// because its index is absent or damaged.
+    /// The base offsets of the object's batches that may have the key, in rising order. `None` if
+    /// the object must be scanned, because its index is absent or damaged.
     pub async fn batches_with_key(
         &self,
         trailer: &Trailer,

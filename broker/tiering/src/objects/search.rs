@@ -1,6 +1,7 @@
 //! Loads the records for one step of a search, which moves from newer offsets to older ones.
 //!
-//! Does not use the cache of blocks: a search reads each block once, and against the direction of the read-ahead.
+//! Does not use the cache of blocks: a search reads each block once, and against the direction of
+//! the read-ahead.
 
 use std::ops::Range;
 use std::sync::Arc;

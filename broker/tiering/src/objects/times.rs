@@ -1,6 +1,7 @@
 //! Finds remote records by their time, from the lists and one block. Timestamps need not rise.
 //!
-//! The caller provides the blocks: `block_at` returns the block with an offset, which lies within the chain.
+//! The caller provides the blocks: `block_at` returns the block with an offset, which lies within
+//! the chain.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -57,8 +58,8 @@ impl Candidate {
     }
 }
 
-/// Refines the best candidate until it is a record. The time of a range is only a bound, because it may belong to a record
-/// below the log start.
+/// Refines the best candidate until it is a record. The time of a range is only a bound, because it
+/// may belong to a record below the log start.
 pub(super) async fn largest<F: Future<Output = Result<Arc<Block>, ReadError>>>(
     loader: &Loader,
     chain: &Chain,

@@ -1,7 +1,9 @@
-//! Walks through the objects of a partition in the order of their offsets. Loads only the lists that it needs.
+//! Walks through the objects of a partition in the order of their offsets. Loads only the lists
+//! that it needs.
 //!
-//! Where a list is missing or begins too late, the walk continues with the list of an earlier object, which it may have to
-//! find by its name. The offsets between the two become a [hole](ObjectRef::hole).
+//! Where a list is missing or begins too late, the walk continues with the list of an earlier
+//! object, which it may have to find by its name. The offsets between the two become a
+//! [hole](ObjectRef::hole).
 
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use thalweg_storage::Head;
@@ -100,7 +102,8 @@ impl<'a> Walk<'a> {
         Ok(objects)
     }
 
-    /// The entries of lower levels that a collapsed entry stands for, as far as the walk needs them.
+    /// The entries of lower levels that a collapsed entry stands for, as far as the walk needs
+    /// them.
     pub(super) async fn expand(&self, entry: &ListEntry) -> Result<Vec<ListEntry>, RemoteError> {
         let (from, last) = (self.from.max(entry.first), entry.last);
         if from >= last.name.first {

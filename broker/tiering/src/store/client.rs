@@ -1,4 +1,5 @@
-//! Gives the requests to a store deadlines, retries, a bound and metrics, and runs them on threads of their own.
+//! Gives the requests to a store deadlines, retries, a bound and metrics, and runs them on threads
+//! of their own.
 
 use std::io;
 use std::sync::Arc;
@@ -74,7 +75,8 @@ impl Drop for OwnedRuntime {
 }
 
 impl StoreClient {
-    /// Starts a runtime, so that TLS, signatures and checksums never delay live traffic. It ends with the last clone.
+    /// Starts a runtime, so that TLS, signatures and checksums never delay live traffic. It ends
+    /// with the last clone.
     pub fn start(
         store: Arc<dyn Store>,
         patience: Patience,
@@ -246,7 +248,8 @@ impl Store for StoreClient {
     }
 
     fn list(&self, folder: &str) -> Reply<Listing> {
-        // The catalogs are few, and their listing is how a broker notices a hanging store. Other folders may need many pages.
+        // The catalogs are few, and their listing is how a broker notices a hanging store. Other
+        // folders may need many pages.
         let bytes = if folder == CATALOG_FOLDER { 0 } else { UNKNOWN_BYTES };
         self.request(Operation::List, folder, bytes, |shared, folder, _| shared.store.list(folder))
     }

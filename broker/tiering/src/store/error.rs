@@ -1,4 +1,5 @@
-//! The failures of a store, each with its remedy. The texts name no setting, because broker and commands each have their own.
+//! The failures of a store, each with its remedy. The texts name no setting, because broker and
+//! commands each have their own.
 
 use std::fmt;
 

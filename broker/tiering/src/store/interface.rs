@@ -13,7 +13,8 @@ pub type Reply<T> = BoxFuture<'static, Result<T, StoreError>>;
 
 /// Objects by key. Keys are relative to the store's prefix, with `/` between folders.
 ///
-/// A store keeps what it has confirmed, and lists it at once. A write that has failed may still take effect, even much later.
+/// A store keeps what it has confirmed, and lists it at once. A write that has failed may still
+/// take effect, even much later.
 pub trait Store: Debug + Send + Sync + 'static {
     /// Writes a whole object. Readers see all of the object or nothing.
     fn put(&self, key: &str, bytes: Bytes, condition: Condition) -> Reply<Version>;

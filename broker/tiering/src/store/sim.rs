@@ -1,7 +1,8 @@
-//! A store in memory that fails, damages and delays requests, and applies some long after their timeout.
+//! A store in memory that fails, damages and delays requests, and applies some long after their
+//! timeout.
 //!
-//! Equal seeds and equal requests give equal results. Unless the store hangs or has a delay, each reply is ready at once and
-//! needs no runtime.
+//! Equal seeds and equal requests give equal results. Unless the store hangs or has a delay, each
+//! reply is ready at once and needs no runtime.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;

@@ -1,7 +1,9 @@
-//! Limits the bytes of the uploads that are under way, so that each meets its deadline on a slow link.
+//! Limits the bytes of the uploads that are under way, so that each meets its deadline on a slow
+//! link.
 //!
-//! Uploads that share a link all end late, and would all begin again. So the window starts small. It grows while uploads wait
-//! and end early, and is halved when an upload ends late or not at all. One upload may always run.
+//! Uploads that share a link all end late, and would all begin again. So the window starts small.
+//! It grows while uploads wait and end early, and is halved when an upload ends late or not at all.
+//! One upload may always run.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -87,7 +89,8 @@ mod tests {
     const DEADLINE: Duration = Duration::from_secs(17);
     const TICK: Duration = Duration::from_millis(10);
 
-    /// Sends 64 uploads over a link that they share evenly. Returns the longest upload, and the time of all.
+    /// Sends 64 uploads over a link that they share evenly. Returns the longest upload, and the
+    /// time of all.
     async fn send(bytes_per_tick: u64, latency: Duration) -> (Duration, Duration) {
         let window = Window::new();
         let began = Instant::now();

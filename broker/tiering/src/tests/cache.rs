@@ -197,7 +197,8 @@ async fn hanging_store_gives_a_retriable_error() {
     bench.read(0).await.unwrap();
 }
 
-/// A consumer reports an outage only after errors without a pause, and takes an empty response for a success.
+/// A consumer reports an outage only after errors without a pause, and takes an empty response for
+/// a success.
 #[tokio::test(start_paused = true)]
 async fn error_lasts_while_the_next_load_hangs() {
     let bench = Bench::new(8);

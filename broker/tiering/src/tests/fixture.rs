@@ -77,7 +77,8 @@ impl Fixture {
         }
     }
 
-    /// A batch of two records. Their times jump, and their key is the offset of the batch modulo 10.
+    /// A batch of two records. Their times jump, and their key is the offset of the batch
+    /// modulo 10.
     pub(super) fn append(&mut self, value_bytes: usize, transaction: Option<(i64, i32)>) {
         let base = self.log.reader().log_end().get();
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);

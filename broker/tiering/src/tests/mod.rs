@@ -1,4 +1,5 @@
-//! Tests across the layers of this package. Objects come from a real log on a simulated disk, and reads are compared with it.
+//! Tests across the layers of this package. Objects come from a real log on a simulated disk, and
+//! reads are compared with it.
 
 mod cache;
 mod fixture;

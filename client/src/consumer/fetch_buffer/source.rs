@@ -14,8 +14,8 @@ use thalweg_protocol::{BrokerId, LeaderEpoch};
 use crate::clock::Instant;
 use crate::metadata::Leadership;
 
-/// How long to stay with the leader after a follower has failed. The leader may name the same follower again, for example
-/// if only the consumer cannot reach it.
+/// How long to stay with the leader after a follower has failed. The leader may name the same
+/// follower again, for example if only the consumer cannot reach it.
 const LEADER_ONLY_FOR: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

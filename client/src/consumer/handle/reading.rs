@@ -380,8 +380,8 @@ mod tests {
 
     const STOP: Offset = Offset::new(2);
 
-    /// A consumer whose partition was revoked after the first of two records in a batch. The fetcher
-    /// never runs, because the tests never yield.
+    /// A consumer whose partition was revoked after the first of two records in a batch. The
+    /// fetcher never runs, because the tests never yield.
     fn revoked_within_a_batch() -> Consumer {
         let client = Client::builder().bootstrap("127.0.0.1:9000").build().unwrap();
         let starting = Consumer::start(&client, ConsumerOptions::default());
@@ -415,7 +415,8 @@ mod tests {
         assert!(rest.is_none(), "{rest:?}");
     }
 
-    /// The group's task may revoke the partition just after the handle has checked for a revocation.
+    /// The group's task may revoke the partition just after the handle has checked for a
+    /// revocation.
     #[tokio::test]
     async fn revoked_partition_stays_revoked_at_its_end() {
         let mut consumer = revoked_within_a_batch();

@@ -76,7 +76,8 @@ impl Sender {
         }
         state.wanted = false;
         if self.options.is_transactional() {
-            // A new epoch would abort the earlier batches unnoticed, and the later ones would commit.
+            // A new epoch would abort the earlier batches unnoticed, and the later ones would
+            // commit.
             self.mark_all();
             self.fail_unidentified(&SendError::TransactionFailed);
             return;

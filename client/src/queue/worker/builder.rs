@@ -24,8 +24,9 @@ pub struct WorkerBuilder {
 }
 
 impl Client {
-    /// The options of a worker of the queue `group`, which [`Admin::create_queue`](crate::Admin::create_queue) or
-    /// `thalweg queue create` has created. The worker's topics are those of the queue.
+    /// The options of a worker of the queue `group`, which
+    /// [`Admin::create_queue`](crate::Admin::create_queue) or `thalweg queue create` has created.
+    /// The worker's topics are those of the queue.
     pub fn worker(&self, group: impl Into<String>) -> WorkerBuilder {
         let options =
             Options { concurrency: 1, renew_for: Duration::from_hours(1), jobs_max: usize::MAX };
@@ -34,23 +35,25 @@ impl Client {
 }
 
 impl WorkerBuilder {
-    /// Sets the most jobs that the worker holds without a decision, including those that [`Worker::next`] has not returned
-    /// yet. From 1, the default, to 100,000.
+    /// Sets the most jobs that the worker holds without a decision, including those that
+    /// [`Worker::next`] has not returned yet. From 1, the default, to 100,000.
     ///
-    /// The last attempt of a job whose previous lock has expired runs alone: the worker first finishes its other jobs.
+    /// The last attempt of a job whose previous lock has expired runs alone: the worker first
+    /// finishes its other jobs.
     pub const fn concurrency(mut self, jobs: usize) -> Self {
         self.options.concurrency = jobs;
         self
     }
 
-    /// Sets the time from the arrival of a job during which its lock is renewed; one hour by default. Afterwards the lock runs
-    /// out, so that a job that hangs goes to another worker.
+    /// Sets the time from the arrival of a job during which its lock is renewed; one hour by
+    /// default. Afterwards the lock runs out, so that a job that hangs goes to another worker.
     pub const fn renew_for(mut self, time: Duration) -> Self {
         self.options.renew_for = time;
         self
     }
 
-    /// Lets the worker lock only this many jobs in all, after which [`Worker::next`] returns `None`.
+    /// Lets the worker lock only this many jobs in all, after which [`Worker::next`] returns
+    /// `None`.
     pub const fn jobs_max(mut self, jobs: usize) -> Self {
         self.options.jobs_max = jobs;
         self

@@ -33,7 +33,8 @@ pub(super) struct Response {
     pub(super) unconfirmed: Vec<Decision>,
     /// Of the request, or of one of its partitions.
     pub(super) failure: Option<CallError>,
-    /// The errors of the leader's damaged partitions; `None` unless the request has asked for records.
+    /// The errors of the leader's damaged partitions; `None` unless the request has asked for
+    /// records.
     pub(super) damage: Option<Vec<CallError>>,
     pub(super) trip: RoundTrip,
 }

@@ -1,4 +1,5 @@
-//! The task of a worker: it sends the requests that `locks` and `links` ask for, and feeds their results back.
+//! The task of a worker: it sends the requests that `locks` and `links` ask for, and feeds their
+//! results back.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +25,8 @@ use crate::router::Wait;
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(20);
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// The time for which a worker first waits for its jobs to end, for the sake of a job that must run alone.
+/// The time for which a worker first waits for its jobs to end, for the sake of a job that must run
+/// alone.
 const DRAIN_MIN: Duration = Duration::from_secs(2);
 
 type JobSender = UnboundedSender<Result<Job, AdminError>>;
@@ -40,7 +42,8 @@ pub(super) struct Options {
 #[derive(Debug, PartialEq, Eq)]
 enum Solo {
     Off,
-    /// The worker finishes its jobs, and then asks the leader with this address. At this time it takes other jobs again.
+    /// The worker finishes its jobs, and then asks the leader with this address. At this time it
+    /// takes other jobs again.
     Draining(Arc<str>, Instant),
     Running,
 }
@@ -70,7 +73,8 @@ pub(super) struct Driver {
     /// Such an entry for each leader that has a damaged partition.
     damage: BTreeMap<Arc<str>, Wait>,
     solo: Solo,
-    /// Doubles after each drain in vain. So a long job keeps other jobs waiting only briefly, and some drain succeeds.
+    /// Doubles after each drain in vain. So a long job keeps other jobs waiting only briefly, and
+    /// some drain succeeds.
     drain_max: Duration,
 }
 
@@ -135,7 +139,8 @@ impl Driver {
     }
 
     fn send(&mut self) {
-        // One call for each partition, so that a leader that is down delays the results of no other.
+        // One call for each partition, so that a leader that is down delays the results of no
+        // other.
         let mut renewals = BTreeMap::<_, Vec<_>>::new();
         for (id, renewal) in self.locks.check(now()) {
             let partition = (renewal.wire.topic, renewal.wire.partition);
@@ -273,7 +278,8 @@ impl Driver {
                 self.topics =
                     topics.iter().filter_map(|it| TopicName::new(&it.name).ok()).collect();
                 self.find_leaders();
-                // The metadata may be from the time between the deletion of a topic and its new creation.
+                // The metadata may be from the time between the deletion of a topic and its new
+                // creation.
                 let image = self.queue.router.image();
                 if self.topics.iter().any(|topic| image.missing.contains(topic)) {
                     self.refresh();
@@ -281,7 +287,8 @@ impl Driver {
                 (epoch, interval)
             }
             Err(error) if error.code().is_some_and(ends_membership) => return self.stop(error),
-            // The session may have ended. Locks do not depend on it, so the worker only joins again.
+            // The session may have ended. Locks do not depend on it, so the worker only joins
+            // again.
             Err(_) => (MemberEpoch::JOIN, RETRY_PAUSE_MAX),
         };
         let (queue, member) = (Arc::clone(&self.queue), self.member.clone());

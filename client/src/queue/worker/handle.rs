@@ -11,7 +11,8 @@ use tokio::task::JoinHandle;
 use super::job::{Job, closed};
 use crate::error::AdminError;
 
-/// A member of a queue. It locks jobs, renews their locks, and sends the acknowledgements of many jobs in one request.
+/// A member of a queue. It locks jobs, renews their locks, and sends the acknowledgements of many
+/// jobs in one request.
 ///
 /// ```no_run
 /// # async fn send(_: &thalweg_client::ConsumedRecord) -> std::io::Result<()> { Ok(()) }
@@ -30,8 +31,8 @@ use crate::error::AdminError;
 /// # }
 /// ```
 ///
-/// To work on several jobs at a time, set [`concurrency`](crate::WorkerBuilder::concurrency) and move each job into a task, as
-/// the example `queue_worker` does.
+/// To work on several jobs at a time, set [`concurrency`](crate::WorkerBuilder::concurrency) and
+/// move each job into a task, as the example `queue_worker` does.
 ///
 /// Dropping a worker has the effect of [`Self::close`], in the background.
 #[derive(Debug)]
@@ -44,7 +45,8 @@ pub struct Worker {
 impl Worker {
     /// Waits for the next job. Cancel-safe.
     ///
-    /// The worker outlasts outages and damaged partitions, which [`Client::waiting`](crate::Client::waiting) shows. An error is final, such as a deleted
+    /// The worker outlasts outages and damaged partitions, which
+    /// [`Client::waiting`](crate::Client::waiting) shows. An error is final, such as a deleted
     /// queue or a missing right, and `None` follows it.
     pub async fn next(&mut self) -> Option<Result<Job, AdminError>> {
         poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
@@ -55,11 +57,11 @@ impl Worker {
         &self.member
     }
 
-    /// Stops in order: returns the jobs that have not begun to the queue, waits until each other job is acknowledged or has lost
-    /// its lock, and leaves the queue.
+    /// Stops in order: returns the jobs that have not begun to the queue, waits until each other
+    /// job is acknowledged or has lost its lock, and leaves the queue.
     ///
-    /// Locks are renewed meanwhile. So a job that the calling task still holds delays the end by up to
-    /// [`renew_for`](crate::WorkerBuilder::renew_for).
+    /// Locks are renewed meanwhile. So a job that the calling task still holds delays the end by up
+    /// to [`renew_for`](crate::WorkerBuilder::renew_for).
     ///
     /// The call itself stops the locking of jobs, before its future is polled.
     pub fn close(self) -> impl Future<Output = Result<(), AdminError>> {

@@ -14,7 +14,8 @@ use crate::consumer::ConsumedRecord;
 use crate::error::{AdminError, CallError};
 use crate::queue::delivery::{Acknowledgement, Delivery, LockReceipt, Verdict};
 
-/// A record that is locked for this worker. Dropping a job releases it, so a panic counts as a failed attempt.
+/// A record that is locked for this worker. Dropping a job releases it, so a panic counts as a
+/// failed attempt.
 #[derive(Debug)]
 #[must_use = "dropping a job releases it"]
 pub struct Job {
@@ -27,10 +28,11 @@ pub struct Job {
     has_begun: bool,
 }
 
-/// Completes when the decision about a [`Job`] is durable. The decision is sent even if this future is dropped, and is repeated
-/// while it is unconfirmed, for up to the client's `api_timeout`.
+/// Completes when the decision about a [`Job`] is durable. The decision is sent even if this future
+/// is dropped, and is repeated while it is unconfirmed, for up to the client's `api_timeout`.
 ///
-/// [`ErrorCode::LockLost`](crate::ErrorCode::LockLost) means that the job may run again. The worker goes on after any error.
+/// [`ErrorCode::LockLost`](crate::ErrorCode::LockLost) means that the job may run again. The worker
+/// goes on after any error.
 #[derive(Debug)]
 #[must_use = "the result says whether the queue has stored the decision"]
 pub struct Confirmation(oneshot::Receiver<Result<(), AdminError>>);
@@ -69,8 +71,8 @@ impl Job {
         self.receipt.attempt
     }
 
-    /// Completes when a renewal of the lock is refused, or the lock runs out. Stop the work then: another worker may get the
-    /// record.
+    /// Completes when a renewal of the lock is refused, or the lock runs out. Stop the work then:
+    /// another worker may get the record.
     pub async fn lost(&self) {
         self.lost.cancelled().await;
     }
@@ -85,8 +87,8 @@ impl Job {
         self.decide(self.verdict(Verdict::Accept))
     }
 
-    /// Fails this attempt. The record is delivered again after the queue's back-off. After its last attempt it becomes a dead
-    /// letter with this reason.
+    /// Fails this attempt. The record is delivered again after the queue's back-off. After its last
+    /// attempt it becomes a dead letter with this reason.
     pub fn release(mut self, reason: impl Display) -> Confirmation {
         self.decide(self.verdict(Verdict::Release).reason(reason.to_string()))
     }
@@ -101,10 +103,11 @@ impl Job {
         self.decide(self.verdict(Verdict::Reject).reason(reason.to_string()))
     }
 
-    /// Returns a job on which no work was done. The record is available at once, even after its last attempt.
+    /// Returns a job on which no work was done. The record is available at once, even after its
+    /// last attempt.
     ///
-    /// The delivery still counts as an attempt. Call [`Worker::close`](crate::Worker::close) first, or this worker may get the
-    /// record again at once.
+    /// The delivery still counts as an attempt. Call [`Worker::close`](crate::Worker::close) first,
+    /// or this worker may get the record again at once.
     pub fn put_back(mut self) -> Confirmation {
         self.decide(self.verdict(Verdict::Return))
     }

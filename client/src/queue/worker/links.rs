@@ -1,7 +1,8 @@
 //! The leaders of a worker's partitions, and the next request to each.
 //!
-//! An *exchange* acknowledges and then acquires, so that both share one save. A leader has one exchange in flight, and the
-//! decisions made meanwhile form its next exchange. A *wait* acquires nothing, so the worker can wait at all leaders for one job.
+//! An *exchange* acknowledges and then acquires, so that both share one save. A leader has one
+//! exchange in flight, and the decisions made meanwhile form its next exchange. A *wait* acquires
+//! nothing, so the worker can wait at all leaders for one job.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -16,8 +17,8 @@ use crate::queue::handle::Led;
 /// The most acknowledgements in a request. With the longest reasons they have about 4 MiB.
 pub(super) const ACKNOWLEDGEMENTS_MAX: usize = 4_000;
 
-/// The longest wait of a decision for the exchange in flight. That exchange may wait for a long scan, and the lock of a decided
-/// job is no longer renewed.
+/// The longest wait of a decision for the exchange in flight. That exchange may wait for a long
+/// scan, and the lock of a decided job is no longer renewed.
 const DECISION_WAIT_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
@@ -47,7 +48,8 @@ enum Supply {
     #[default]
     Likely,
     Exhausted,
-    /// A request has failed, or the broker leads nothing. It gets no request before the leaders are set again.
+    /// A request has failed, or the broker leads nothing. It gets no request before the leaders are
+    /// set again.
     Unknown,
 }
 
@@ -79,7 +81,8 @@ impl Links {
         unsent
     }
 
-    /// Adds a decision to the next exchange with its leader. Returns the decision if that leader is in doubt.
+    /// Adds a decision to the next exchange with its leader. Returns the decision if that leader is
+    /// in doubt.
     pub(super) fn push(&mut self, decision: Decision) -> Option<Decision> {
         let wire = &decision.acknowledgement.wire;
         let address = self.leaders.get(&(wire.topic, wire.partition));
@@ -97,7 +100,8 @@ impl Links {
         self.by_address.values().all(|link| link.exchange.is_none() && link.decisions.is_empty())
     }
 
-    /// The requests to send now. `room` is the number of further jobs that the worker may hold; `None` if it is stopping.
+    /// The requests to send now. `room` is the number of further jobs that the worker may hold;
+    /// `None` if it is stopping.
     pub(super) fn requests(&mut self, room: Option<usize>) -> Vec<Request> {
         let requested: usize = self.by_address.values().filter_map(|link| link.exchange).sum();
         let mut free = room.unwrap_or(0).saturating_sub(requested);
@@ -121,7 +125,8 @@ impl Links {
             if !is_wait {
                 link.exchange = Some(records_max);
             } else if room.is_some() && link.supply == Supply::Exhausted && !link.is_waiting {
-                // Also without room: otherwise a busy worker would never learn of this leader's records.
+                // Also without room: otherwise a busy worker would never learn of this leader's
+                // records.
                 (link.is_waiting, records_max) = (true, free.max(1));
             } else {
                 continue;
@@ -142,7 +147,8 @@ impl Links {
         Some(Request { address, led, decisions: Vec::new(), records_max: 1, is_wait: false })
     }
 
-    /// Takes the decisions that have waited too long. Call it after [`Self::requests`], and again at [`Self::next_overdue`].
+    /// Takes the decisions that have waited too long. Call it after [`Self::requests`], and again
+    /// at [`Self::next_overdue`].
     pub(super) fn overdue(&mut self, now: Instant) -> Vec<Decision> {
         let mut overdue = Vec::new();
         for link in self.by_address.values_mut() {

@@ -53,7 +53,8 @@ struct Lock {
 impl RoundTrip {
     /// The times to renew and to give up a lock that had `left` when the leader responded.
     fn term(self, left: Duration) -> (Instant, Instant) {
-        // The response was on its way for a part of the round trip. Most of a long round trip is the wait for the save.
+        // The response was on its way for a part of the round trip. Most of a long round trip is
+        // the wait for the save.
         let transit = (self.answered - self.sent).min(left / 4);
         (self.answered + left / 3, self.answered + left.saturating_sub(transit))
     }
@@ -134,7 +135,8 @@ impl Locks {
                 renew_at
             }
             Err(error) if error.code() == Some(ErrorCode::LockLost) => return lock.lost.cancel(),
-            // The queue forbids renewals, or the user has lost its right. The lock lasts until it runs out.
+            // The queue forbids renewals, or the user has lost its right. The lock lasts until it
+            // runs out.
             Err(AdminError::Refused { .. }) => return,
             Err(_) => trip.answered,
         };

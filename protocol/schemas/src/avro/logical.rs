@@ -1,4 +1,5 @@
-//! The logical types that give `bytes` and `fixed` a meaning. All others are shown as their base type.
+//! The logical types that give `bytes` and `fixed` a meaning. All others are shown as their base
+//! type.
 
 use bigdecimal::num_bigint::{BigInt, Sign};
 use bigdecimal::{BigDecimal, Zero as _};

@@ -1,6 +1,7 @@
 //! The types that a JSON Schema gives to the cells of a table.
 //!
-//! The types may be wider than the schema allows, also at a limit: each row is validated afterwards.
+//! The types may be wider than the schema allows, also at a limit: each row is validated
+//! afterwards.
 
 use std::collections::BTreeSet;
 

@@ -1,9 +1,9 @@
 //! Whether a reader's schema accepts every value that a writer's schema allows.
 //!
-//! Each rule proves that one keyword of the reader follows from keywords of the writer. Without such
-//! a proof there is a finding. There are two exceptions, as in Confluent's registry: a reader may
-//! require a further property if that property has a default, and the events in a `oneOf` need not
-//! exclude each other. The lenient [`Policy`] has further exceptions for properties.
+//! Each rule proves that one keyword of the reader follows from keywords of the writer. Without
+//! such a proof there is a finding. There are two exceptions, as in Confluent's registry: a reader
+//! may require a further property if that property has a default, and the events in a `oneOf` need
+//! not exclude each other. The lenient [`Policy`] has further exceptions for properties.
 //!
 //! The check cannot decide these cases:
 //!

@@ -1,5 +1,6 @@
 //! A set of the writer's values, and two facts about a node of the reader: that it equals a node of
-//! the writer, and that it accepts no value of such a set. Each answer "no" may also mean "unknown".
+//! the writer, and that it accepts no value of such a set. Each answer "no" may also mean
+//! "unknown".
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::ops::Range;
@@ -14,8 +15,8 @@ use crate::value::Json;
 /// The levels of properties and branches in which two schemas are searched for a difference.
 const DISJOINT_DEPTH_MAX: usize = 8;
 
-/// The values of some types that each of several nodes accepts. Keywords that a method ignores, such
-/// as `not`, only make the set larger than it is, and so never make a change look compatible.
+/// The values of some types that each of several nodes accepts. Keywords that a method ignores,
+/// such as `not`, only make the set larger than it is, and so never make a change look compatible.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Set {
     /// Includes the nodes of `allOf` and of references.

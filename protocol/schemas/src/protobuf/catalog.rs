@@ -1,7 +1,8 @@
 //! The messages and enums of a schema, with the types of their fields resolved.
 //!
-//! Keeps only the parts that reading, writing and comparing need. Options, reserved numbers, clashing names and the
-//! visibility of imports are never checked, and a type that no file defines is [`Kind::Unknown`].
+//! Keeps only the parts that reading, writing and comparing need. Options, reserved numbers,
+//! clashing names and the visibility of imports are never checked, and a type that no file defines
+//! is [`Kind::Unknown`].
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Index;

@@ -141,7 +141,8 @@ impl Reader<'_> {
         self.output.close('}')
     }
 
-    /// Writes one value. Of several occurrences, messages are merged, and otherwise the last counts.
+    /// Writes one value. Of several occurrences, messages are merged, and otherwise the last
+    /// counts.
     fn single(&mut self, kind: Kind, values: &[Wire<'_>]) -> Result<(), String> {
         let catalog = self.catalog;
         let last = |scalar| values.last().copied().unwrap_or(Wire::zero(scalar));

@@ -1,6 +1,7 @@
 //! A value that is printed with its annotations and encoded again keeps its bytes, or is refused.
 //!
-//! The random payloads are written here, without the encoder. `SEED` chooses others, and `N` multiplies them.
+//! The random payloads are written here, without the encoder. `SEED` chooses others, and `N`
+//! multiplies them.
 
 use fastrand::Rng;
 use serde_json::{Value, json};

@@ -1,4 +1,5 @@
-//! Properties of mutated schemas and values. `SEED` chooses other mutations, and `N` multiplies them.
+//! Properties of mutated schemas and values. `SEED` chooses other mutations, and `N` multiplies
+//! them.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -34,7 +34,8 @@ pub(super) struct Records {
     connection: Connection,
     /// Ciphertext that rustls has not taken yet. Empty once all of it is taken.
     received: Cursor<Vec<u8>>,
-    /// Ciphertext that rustls has taken since the last plaintext, or since the end of the handshake.
+    /// Ciphertext that rustls has taken since the last plaintext, or since the end of the
+    /// handshake.
     overhead_bytes: usize,
 }
 
@@ -77,7 +78,8 @@ impl Records {
         !self.received.get_ref().is_empty()
     }
 
-    /// Fills `buffer` with all plaintext that is at hand. Reads the socket only while there is none.
+    /// Fills `buffer` with all plaintext that is at hand. Reads the socket only while there is
+    /// none.
     pub(super) fn poll_read(
         &mut self,
         socket: &mut OwnedReadHalf,

@@ -47,8 +47,8 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     Ok(())
 }
 
-/// Whether the ACL only keeps forgotten clients away from the source. A mirror takes no writes, so a denial of
-/// writes may cover mirrors, too.
+/// Whether the ACL only keeps forgotten clients away from the source. A mirror takes no writes, so
+/// a denial of writes may cover mirrors, too.
 fn guards_promoted_topic(acl: &Acl, actions: &[(String, Action)]) -> bool {
     let covered = actions.iter().filter(|(name, _)| acl.pattern.matches(ResourceKind::Topic, name));
     let is_promoted: Vec<_> = covered.map(|(_, action)| *action == Action::Promoted).collect();

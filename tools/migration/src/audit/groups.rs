@@ -16,8 +16,9 @@ use crate::source::{Group, GroupOffset};
 /// The most groups in one description.
 const DESCRIBED_MAX: usize = 100;
 
-/// The source's offsets, by `TOPIC/PARTITION`, from which a group has moved or may move: those that the target has
-/// had, too, or else those at the time at which the group was first seen to run in the target.
+/// The source's offsets, by `TOPIC/PARTITION`, from which a group has moved or may move: those that
+/// the target has had, too, or else those at the time at which the group was first seen to run in
+/// the target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct MovedGroup(BTreeMap<String, i64>);
 
@@ -35,7 +36,8 @@ impl MovedGroup {
     }
 }
 
-/// The change to store before a copier commits these offsets. Each is a topic, a partition and an offset.
+/// The change to store before a copier commits these offsets. Each is a topic, a partition and an
+/// offset.
 pub(crate) fn before_commit<'a>(
     state: &MigrationState,
     source: &str,

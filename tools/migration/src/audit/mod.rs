@@ -1,6 +1,8 @@
-//! Accounts for everything in the source: names each topic, group and ACL that is neither copied nor excluded.
+//! Accounts for everything in the source: names each topic, group and ACL that is neither copied
+//! nor excluded.
 //!
-//! The plan, the copier, `verify` and `promote` all ask this module, and `status` shows its stored result.
+//! The plan, the copier, `verify` and `promote` all ask this module, and `status` shows its stored
+//! result.
 
 mod acls;
 mod all;

@@ -20,7 +20,8 @@ pub(crate) struct Audit {
     pub(crate) equal_acls: usize,
     /// The facts that later audits need.
     pub(super) changes: Vec<Change>,
-    /// The equal offsets of groups. Only a command stores them: a continuous copier's commits could overtake them.
+    /// The equal offsets of groups. Only a command stores them: a continuous copier's commits could
+    /// overtake them.
     pub(crate) equal_offsets: Vec<Change>,
     /// The first reason why the findings are incomplete.
     pub(super) failure: Option<Failure>,

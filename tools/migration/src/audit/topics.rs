@@ -1,4 +1,5 @@
-//! Finds the topics without a mirror, and the records that have reached the source after a promotion.
+//! Finds the topics without a mirror, and the records that have reached the source after a
+//! promotion.
 
 use thalweg_operations::migration::{Finding, Subject};
 use thalweg_operations::{Failure, values};

@@ -30,7 +30,8 @@ pub(super) struct Freshness {
     pub(super) checked: Option<Checked>,
     /// The last time at which the source had nothing that the mirror lacks now.
     pub(super) caught_up_at: Option<TimestampMs>,
-    /// The oldest read end that the mirror has not reached. A busy source never waits for the mirror.
+    /// The oldest read end that the mirror has not reached. A busy source never waits for the
+    /// mirror.
     goal: Option<Checked>,
     newest: Option<Checked>,
 }

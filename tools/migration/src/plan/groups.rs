@@ -128,8 +128,8 @@ impl GroupRound {
         self.is_exact || self.changed.contains(key)
     }
 
-    /// Takes the source's high watermarks for all mirrors that have not stopped. A mirror whose last
-    /// stable offset is known to have reached that end may be left out.
+    /// Takes the source's high watermarks for all mirrors that have not stopped. A mirror whose
+    /// last stable offset is known to have reached that end may be left out.
     pub fn ends_read(&mut self, now: TimestampMs, mut ends: BTreeMap<TopicPartition, Offset>) {
         if planted(Defect::CommitBeforeOutput) {
             ends.clear();

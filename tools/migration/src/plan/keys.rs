@@ -157,7 +157,8 @@ impl KeyComparison {
     }
 
     /// Compares the records from `start` on, which is the higher log start after the pass. Returns
-    /// the number of equal keys and the slices that need a pass of their own, or the first difference.
+    /// the number of equal keys and the slices that need a pass of their own, or the first
+    /// difference.
     pub fn finish(mut self, start: Offset) -> Result<(u64, Vec<KeySlice>), KeyDifference> {
         let [source, mirror] = &self.logs;
         self.ignored.extend(source.open.values().flat_map(HashMap::keys));

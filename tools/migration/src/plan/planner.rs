@@ -255,7 +255,8 @@ impl Planner {
         self.check_again();
     }
 
-    /// A quota has held up the source's response for this time, on a connection that has not broken.
+    /// A quota has held up the source's response for this time, on a connection that has not
+    /// broken.
     pub fn excuse_silence(&mut self, now: TimestampMs, throttled_ms: i64) {
         self.heard_at = self.heard_at.map(|heard_at| heard_at.plus(throttled_ms).min(now));
     }

@@ -32,7 +32,8 @@ impl Wanted {
     }
 }
 
-/// The wanted mirrors: of this source, if there is one. Topics that are promoted already are left out with a note.
+/// The wanted mirrors: of this source, if there is one. Topics that are promoted already are left
+/// out with a note.
 pub async fn choose_mirrors(
     admin: &Admin,
     source: Option<&Source>,

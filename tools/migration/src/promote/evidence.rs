@@ -1,11 +1,13 @@
 //! The source's evidence that a partition has no records beyond an offset.
 //!
-//! A high watermark proves nothing: a leader may have acknowledged records above it, and a broker without its
-//! controller takes itself for the leader for ever. A partition's end is proven if:
+//! A high watermark proves nothing: a leader may have acknowledged records above it, and a broker
+//! without its controller takes itself for the leader for ever. A partition's end is proven if:
 //!
 //! 1. all brokers that answer name the same leader and epoch;
-//! 2. the leader has at least `min.insync.replicas` in-sync replicas, and all of them have answered;
-//! 3. each of them tells its log end. A source that has only high watermarks lets no follower answer.
+//! 2. the leader has at least `min.insync.replicas` in-sync replicas, and all of them have
+//!    answered;
+//! 3. each of them tells its log end. A source that has only high watermarks lets no follower
+//!    answer.
 
 use std::collections::BTreeMap;
 

@@ -34,7 +34,8 @@ pub struct Promoted {
     /// The groups whose offsets here are exactly their last offsets in the source.
     pub groups: Vec<String>,
     pub warnings: Vec<String>,
-    /// The reason why records or topics of the source are missing, although the promotion was not forced.
+    /// The reason why records or topics of the source are missing, although the promotion was not
+    /// forced.
     #[serde(skip)]
     pub loss: Option<String>,
 }
@@ -49,7 +50,8 @@ pub async fn fail_over(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<Promot
     Ok(promoted)
 }
 
-/// Copies until nothing would be lost, and then promotes. Without mirrors, only accounts for the source.
+/// Copies until nothing would be lost, and then promotes. Without mirrors, only accounts for the
+/// source.
 pub async fn promote(
     admin: &Admin,
     source: &Source,
@@ -83,7 +85,8 @@ pub async fn promote(
     Ok(promoted)
 }
 
-/// Finds the records that the source has got during the promotion, and those that only the mirror has deleted.
+/// Finds the records that the source has got during the promotion, and those that only the mirror
+/// has deleted.
 async fn look_again(source: &Source, ready: &Ready, promoted: &mut Promoted) {
     let ends = ready.ends_now(source).await;
     let starts = source.offsets(&ready.partitions, Boundary::Start).await;

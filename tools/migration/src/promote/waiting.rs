@@ -109,8 +109,8 @@ async fn take_leaders_word(source: &Source, partitions: &[Partition], ends: &mut
     }
 }
 
-/// The error if the source has a wanted topic that is neither among the `topics` of the promotion nor promoted. It may
-/// have been created while the command has asked or waited.
+/// The error if the source has a wanted topic that is neither among the `topics` of the promotion
+/// nor promoted. It may have been created while the command has asked or waited.
 pub(super) fn late_mirror(
     inventory: &Inventory,
     wanted: &Wanted,
@@ -260,7 +260,8 @@ impl Waiting<'_> {
         sleep(pause).await;
     }
 
-    /// Reads the source's ends, or returns the reason why an end is not known. Fails if a partition will never be ready.
+    /// Reads the source's ends, or returns the reason why an end is not known. Fails if a partition
+    /// will never be ready.
     async fn read(&mut self) -> Result<Result<(), String>, Failure> {
         let context = self.copier.context();
         let (partitions, slots): (Vec<_>, Vec<_>) =

@@ -1,4 +1,5 @@
-//! The loop that polls the planners. An event costs only as much as the partitions that it concerns.
+//! The loop that polls the planners. An event costs only as much as the partitions that it
+//! concerns.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -238,7 +239,8 @@ impl Worker {
         }
     }
 
-    /// Otherwise the planners would compare their overlaps again after each long throttle, and never get further.
+    /// Otherwise the planners would compare their overlaps again after each long throttle, and
+    /// never get further.
     fn excuse_throttle(&mut self, mirrors: &mut Mirrors, returned: &Returned, now: TimestampMs) {
         let throttled = returned.fetcher.throttled();
         if throttled >= THROTTLE_NOTED {

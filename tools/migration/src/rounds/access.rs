@@ -3,7 +3,8 @@
 //! Unless the user wants them followed, they are copied only before the first mirror: during the
 //! cut-over, the source gets denials that are meant for the source alone.
 //!
-//! Each copied rule has an entry in the target before it is added. So any later copier removes it once the source has.
+//! Each copied rule has an entry in the target before it is added. So any later copier removes it
+//! once the source has.
 
 use thalweg_client::{AccessChange, Admin};
 use thalweg_foundation::defects::{Defect, planted};
@@ -36,8 +37,8 @@ pub(crate) async fn read_rules(context: &Context) -> Result<Rules, Failure> {
     rules
 }
 
-/// Adds the source's rules. A copier that follows them also removes the copied rules that the source no longer has.
-/// Returns whether the target takes rules.
+/// Adds the source's rules. A copier that follows them also removes the copied rules that the
+/// source no longer has. Returns whether the target takes rules.
 pub(crate) async fn copy_rules(
     context: &Context,
     theirs: &Rules,

@@ -58,8 +58,8 @@ pub(crate) enum Demand<'a> {
     Changes,
     /// Groups without members must get exactly the source's offsets.
     Exact,
-    /// Like `Exact`, because an application that writes these topics may read any mirror. The groups with offsets in
-    /// them must have no members.
+    /// Like `Exact`, because an application that writes these topics may read any mirror. The
+    /// groups with offsets in them must have no members.
     Promotion {
         topics: &'a [String],
         /// The topics of earlier promotions.
@@ -96,8 +96,8 @@ impl Demand<'_> {
         Ok(partitions)
     }
 
-    /// Fails if the round needs this stopped partition. The stop may end before a promotion looks at the partition again,
-    /// and the groups would then lack their last offsets.
+    /// Fails if the round needs this stopped partition. The stop may end before a promotion looks
+    /// at the partition again, and the groups would then lack their last offsets.
     fn leave_out(self, topic: &TopicName, at: TopicPartition) -> Result<(), Failure> {
         match self {
             Self::Promotion { topics, .. } if topics.iter().any(|it| it == topic.as_str()) => {
@@ -149,7 +149,8 @@ impl GroupCopy {
         Self { context, moved: BTreeMap::new(), state: MigrationState::default() }
     }
 
-    /// The failure of a group that is not excluded fails the round, but the other groups are committed.
+    /// The failure of a group that is not excluded fails the round, but the other groups are
+    /// committed.
     pub(crate) async fn run(&mut self, demand: Demand<'_>) -> Result<CopiedGroups, Failure> {
         let context = Arc::clone(&self.context);
         let mut pass = Pass::begin(&context, demand).await?;
@@ -202,7 +203,8 @@ impl GroupCopy {
         Ok(CopiedGroups { exact, warnings: pass.inexact.into_values().flatten().collect() })
     }
 
-    /// Removes the stored offsets that the commits outdate. An audit would take them for a group in both clusters.
+    /// Removes the stored offsets that the commits outdate. An audit would take them for a group in
+    /// both clusters.
     async fn forget_offsets(
         &mut self,
         pass: &Pass<'_>,
@@ -380,7 +382,8 @@ impl<'a> Pass<'a> {
         Ok(self.context.admin.describe_cluster().await?.metadata_version >= ENTRIES_SINCE)
     }
 
-    /// One of the `topics` of a promotion in which the group has offsets. Fails if the group still runs in the source.
+    /// One of the `topics` of a promotion in which the group has offsets. Fails if the group still
+    /// runs in the source.
     fn promoted_topic<'t>(
         &self,
         group: &str,
@@ -446,13 +449,15 @@ impl<'a> Pass<'a> {
                 (_, Err(error)) => self.context.notes.trouble("ask the target's mirrors", &error),
                 (Some(true), Ok(ends)) => {
                     let mut mirror = mirror_state(ends, None);
-                    // The promoted topics have no open transaction, and the others still follow their source.
+                    // The promoted topics have no open transaction, and the others still follow
+                    // their source.
                     if matches!(self.demand, Demand::Promotion { .. }) {
                         mirror.last_stable = mirror.high_watermark;
                     }
                     round.confirmed(at, mirror);
                 }
-                // Until the overlap is compared, the source's offsets may be those of other records.
+                // Until the overlap is compared, the source's offsets may be those of other
+                // records.
                 (Some(false), Ok(_)) => {}
             }
         }
@@ -509,7 +514,8 @@ impl<'a> Pass<'a> {
             let entries = self.entries.get(&(group.name.clone(), commit.partition));
             if let Some((entries, end)) = entries.zip(round.mirror_end(commit.partition)) {
                 offset = offset.entries(entries.clone(), end);
-                // The target cuts the entries at the mirror's end, so a later round must copy them again.
+                // The target cuts the entries at the mirror's end, so a later round must copy them
+                // again.
                 if result.behind.binary_search(&commit.partition).is_ok() {
                     offset = offset.metadata(PARTIAL);
                 }

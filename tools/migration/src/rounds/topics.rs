@@ -167,7 +167,8 @@ impl TopicRound {
         Ok(stream::iter(visits).buffered(REQUESTS_MAX).collect().await)
     }
 
-    /// Stores the role of a topic, and ends the work on a mirror that was promoted. Returns whether it was.
+    /// Stores the role of a topic, and ends the work on a mirror that was promoted. Returns whether
+    /// it was.
     fn described(&mut self, topic: &DescribedTopic) -> bool {
         let role = Role::of(topic);
         let is_promoted = matches!(role, Role::Promoted(_));

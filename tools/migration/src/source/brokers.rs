@@ -25,7 +25,8 @@ const IDLE_SESSIONS_MAX: usize = 4;
 /// The most addresses that are asked for the usual metadata.
 const WITNESSES_MAX: usize = 4;
 
-/// The wait for further responses after the first: for the usual metadata, and for the views of all brokers.
+/// The wait for further responses after the first: for the usual metadata, and for the views of all
+/// brokers.
 const GRACE: Duration = Duration::from_secs(2);
 const VIEWS_GRACE: Duration = Duration::from_secs(5);
 
@@ -70,8 +71,8 @@ impl Brokers {
         &self.cluster_id
     }
 
-    /// Describes these topics, or all topics, and learns the present brokers. Asks several brokers, and takes the most
-    /// recent response, because a broker without its controller keeps answering.
+    /// Describes these topics, or all topics, and learns the present brokers. Asks several brokers,
+    /// and takes the most recent response, because a broker without its controller keeps answering.
     pub(super) async fn metadata(
         &self,
         topics: Option<&[String]>,

@@ -27,7 +27,8 @@ pub enum Boundary {
     /// The high watermark.
     End,
     LastStable,
-    /// Also has the records that are not replicated yet. A source may answer with the high watermark instead.
+    /// Also has the records that are not replicated yet. A source may answer with the high
+    /// watermark instead.
     LogEnd,
 }
 

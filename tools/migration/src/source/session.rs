@@ -87,7 +87,8 @@ impl Session {
     pub(super) async fn ready(&mut self, wait: Duration) -> Result<&mut Connection, SourceError> {
         self.connection.wait_out_throttle().await;
         if self.renew_at.is_some_and(|time| time <= Instant::now() + wait) {
-            // A broker refuses a renewal under another name, but takes that login on a new connection.
+            // A broker refuses a renewal under another name, but takes that login on a new
+            // connection.
             let broken = |error| SourceError { kind: SourceErrorKind::Connection, ..error };
             self.log_in().await.map_err(broken)?;
         }

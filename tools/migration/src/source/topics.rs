@@ -26,7 +26,8 @@ pub struct Topic {
 #[derive(Debug, Default)]
 pub(super) struct Leaders {
     known: Mutex<HashMap<String, Vec<Leader>>>,
-    /// The leaders with the highest epochs so far. An earlier leader would show a shorter log, which stops a mirror.
+    /// The leaders with the highest epochs so far. An earlier leader would show a shorter log,
+    /// which stops a mirror.
     newest: Mutex<HashMap<TopicId, Vec<Leader>>>,
 }
 

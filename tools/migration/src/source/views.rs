@@ -77,8 +77,8 @@ fn epochs(
     })
 }
 
-/// The index of the most recent response: it has the fewest outdated epochs, and then comes from a broker that the
-/// others list. Of equal responses, the first counts.
+/// The index of the most recent response: it has the fewest outdated epochs, and then comes from a
+/// broker that the others list. Of equal responses, the first counts.
 pub(super) fn most_recent(responses: &[(Address, MetadataResponse)]) -> Option<usize> {
     let mut highest = BTreeMap::new();
     for (key, epoch) in responses.iter().flat_map(|(_, response)| epochs(response)) {
@@ -90,7 +90,8 @@ pub(super) fn most_recent(responses: &[(Address, MetadataResponse)]) -> Option<u
         let (address, response) = &responses[*index];
         let outdated = epochs(response).filter(|(key, epoch)| *epoch < highest[key]).count();
         let omissions = lists.iter().filter(|list| !list.values().any(|other| other == address));
-        // An address that no broker advertises stands for any broker, so it counts only if all lists agree.
+        // An address that no broker advertises stands for any broker, so it counts only if all
+        // lists agree.
         let is_alias = !lists.iter().flat_map(BTreeMap::values).any(|other| other == address);
         let have_same_brokers = lists.iter().all(|list| list.keys().eq(lists[0].keys()));
         (outdated, if is_alias && have_same_brokers { 0 } else { omissions.count() })

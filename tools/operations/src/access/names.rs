@@ -12,7 +12,8 @@ pub fn user_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// Parses the name of a token's group, with or without the prefix that ACLs need. Returns the name without the prefix.
+/// Parses the name of a token's group, with or without the prefix that ACLs need. Returns the name
+/// without the prefix.
 pub fn token_group(text: &str) -> Result<String, String> {
     match text.strip_prefix(TOKEN_GROUP_PREFIX).unwrap_or(text) {
         "" | WILDCARD => {

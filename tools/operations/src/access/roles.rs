@@ -1,7 +1,7 @@
 //! Roles, and the ACLs that they stand for. Pure.
 //!
-//! A role has a main ACL for its topics, and companions that clients need with it. Roles share companions, so revoking a role
-//! removes only those that no remaining role needs.
+//! A role has a main ACL for its topics, and companions that clients need with it. Roles share
+//! companions, so revoking a role removes only those that no remaining role needs.
 
 use std::collections::BTreeSet;
 
@@ -75,8 +75,8 @@ impl Roles {
         all.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// The ACLs to remove of those that the user `has`. The error is a main ACL that the user does not have: a wider ACL may
-    /// give the same right, so revoking must not seem to succeed.
+    /// The ACLs to remove of those that the user `has`. The error is a main ACL that the user does
+    /// not have: a wider ACL may give the same right, so revoking must not seem to succeed.
     pub fn revoked(&self, user: &str, has: &[Acl]) -> Result<Vec<Acl>, Acl> {
         let main = self.main_acls(user);
         if let Some(missing) = main.iter().find(|acl| !has.contains(acl)) {
@@ -131,7 +131,8 @@ pub(super) fn is_blocked(user: &str, has: &[Acl]) -> bool {
     blocking(user).iter().all(|acl| has.contains(acl))
 }
 
-/// A user's ACLs in terms of roles, such as `write orders`, followed by the number of its other ACLs.
+/// A user's ACLs in terms of roles, such as `write orders`, followed by the number of its other
+/// ACLs.
 pub(super) fn summary(user: &str, has: &[Acl]) -> Vec<String> {
     let holds = |roles: Roles| roles.main_acls(user).iter().all(|acl| has.contains(acl));
     let admin = holds(Roles { admin: true, ..Roles::default() });

@@ -48,7 +48,8 @@ pub async fn add_user(admin: &Admin, user: &str, password: &str, roles: &Roles) 
     Ok(added)
 }
 
-/// Refuses a name if one user's groups and transactional ids, `NAME.*`, would include those of another user.
+/// Refuses a name if one user's groups and transactional ids, `NAME.*`, would include those of
+/// another user.
 async fn check_overlap(admin: &Admin, name: &str, granted: &[Acl]) -> Result<(), Failure> {
     let (users, acls) =
         tokio::try_join!(admin.list_users(), admin.list_acls(AclFilter::default()))?;
@@ -150,7 +151,8 @@ pub async fn unblock(admin: &Admin, user: &str) -> Changed {
     alter(admin, removals(&acls), acls).await
 }
 
-/// Removes the user's password, rights and quotas. Its denials stay, because a certificate or a token can still have its name.
+/// Removes the user's password, rights and quotas. Its denials stay, because a certificate or a
+/// token can still have its name.
 pub async fn remove_user(admin: &Admin, user: &str) -> Changed {
     check_changeable(user)?;
     let mut acls = admin.list_acls(AclFilter::of_user(user)).await?;

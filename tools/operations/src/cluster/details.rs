@@ -1,4 +1,5 @@
-//! The details that only `thalweg cluster status` shows: where the replicas of leaderless partitions are, and stray folders.
+//! The details that only `thalweg cluster status` shows: where the replicas of leaderless
+//! partitions are, and stray folders.
 
 use thalweg_client::{BrokerId, ClusterSurvey, DescribedTopic};
 
@@ -37,7 +38,8 @@ fn lines(leaderless: &[String]) -> Vec<String> {
     lines
 }
 
-/// Counts the folders that the metadata does not know. Every broker lists its log directories for that.
+/// Counts the folders that the metadata does not know. Every broker lists its log directories for
+/// that.
 pub async fn stray_note(survey: &ClusterSurvey) -> Option<String> {
     // A disk of a sick broker may hang.
     let is_sick = |broker| matches!(BrokerState::of(broker, true), BrokerState::Sick(_));

@@ -66,7 +66,8 @@ async fn moves(survey: &ClusterSurvey) -> Option<Moves> {
     survey.admin.describe_moves().await.ok()
 }
 
-/// Takes two samples and returns the brokers with lagging replicas, and the offline replicas among those.
+/// Takes two samples and returns the brokers with lagging replicas, and the offline replicas among
+/// those.
 async fn look_twice(
     survey: &ClusterSurvey,
 ) -> Result<(Vec<CatchUp>, Vec<OfflineReplica>), Failure> {

@@ -38,7 +38,8 @@ pub(super) fn catch_up(
         *before += first.get(at).unwrap_or(gap);
         *now += gap;
     }
-    // Logs are copied one after the other, so include those that have caught up since the first sample.
+    // Logs are copied one after the other, so include those that have caught up since the first
+    // sample.
     for (at, gap) in first.iter().filter(|(at, _)| !second.contains_key(at)) {
         if let Some((_, before, _)) = brokers.get_mut(&at.0) {
             *before += gap;
@@ -82,7 +83,8 @@ mod tests {
 
     use super::*;
 
-    /// One partition with log end 1,000. Each follower is given as broker, log end, and whether it is in sync.
+    /// One partition with log end 1,000. Each follower is given as broker, log end, and whether it
+    /// is in sync.
     fn look(followers: &[(i32, i64, bool)]) -> Vec<ReplicatedTopic> {
         let follower = |&(broker, end, in_sync): &(i32, i64, bool)| FollowerProgress {
             broker: BrokerId::new(broker),

@@ -1,6 +1,7 @@
 //! Tests the keys and values that have a schema.
 //!
-//! Brokers know no schemas. They test all other keys and values, and send those that name a schema here.
+//! Brokers know no schemas. They test all other keys and values, and send those that name a schema
+//! here.
 //!
 //! A raw field is searched as it is shown, and a text also in the stored bytes of its record.
 
@@ -91,7 +92,8 @@ fn judge(
     }
 }
 
-/// A key is also found by the content of its string, and by its only field, as Debezium's `{"id":17}` by `17`.
+/// A key is also found by the content of its string, and by its only field, as Debezium's
+/// `{"id":17}` by `17`.
 fn matches_key(filter: &RecordFilter, json: &str) -> bool {
     let matches = |text: &str| filter.matches_key(Some(text.as_bytes()));
     let parsed = serde_json::from_str::<Value>(json).unwrap_or_default();

@@ -31,7 +31,8 @@ const FORMS: &str = "write a path, one of = != < <= > >=, and a value: customer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FieldTest {
     comparison: FieldComparison,
-    /// The text, split at its first `=`. A member may really have the name `a[0]`, or a value with quotes.
+    /// The text, split at its first `=`. A member may really have the name `a[0]`, or a value with
+    /// quotes.
     literal: Option<(String, String)>,
 }
 
@@ -49,7 +50,8 @@ impl FieldTest {
         }
     }
 
-    /// Says how the condition was read, with the likely mistake, for a search that has found nothing.
+    /// Says how the condition was read, with the likely mistake, for a search that has found
+    /// nothing.
     pub(super) fn hint(&self) -> String {
         let FieldComparison { path, operator, value, .. } = &self.comparison;
         let lower = value.to_lowercase();
@@ -103,7 +105,8 @@ fn split(text: &str) -> Option<(&str, Operator, &str)> {
     })
 }
 
-/// Refuses a second condition, and a number that would be ordered as a text and so would match no number.
+/// Refuses a second condition, and a number that would be ordered as a text and so would match no
+/// number.
 fn check_unquoted(operator: Operator, value: &str) -> Result<&str, String> {
     if !is_order(operator) || is_number(value) {
         return Ok(value);

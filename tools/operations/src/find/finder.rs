@@ -106,7 +106,8 @@ impl Finder {
         Ok(Some(self.take_held()))
     }
 
-    /// A search that has stopped early or failed must not wait for the sample, which may fail in the same way.
+    /// A search that has stopped early or failed must not wait for the sample, which may fail in
+    /// the same way.
     async fn finish_sample(&mut self) {
         if self.search.cursor().is_none()
             && let Some(Ok(Some(true))) = self.sample.join_next().await
@@ -115,7 +116,8 @@ impl Finder {
         }
     }
 
-    /// The hits that a cancelled [`Self::next`] has left. A search that is given up must return them before its summary.
+    /// The hits that a cancelled [`Self::next`] has left. A search that is given up must return
+    /// them before its summary.
     pub fn take_held(&mut self) -> Vec<Hit> {
         let mut hits = std::mem::take(&mut self.held);
         for Hit { record, groups } in &mut hits {

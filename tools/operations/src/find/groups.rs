@@ -25,8 +25,8 @@ pub struct GroupPosition {
     pub committed: Option<i64>,
     /// Whether the committed offset is higher than the record's. A reset causes that too.
     pub passed: bool,
-    /// Present if the group is a queue that has looked beyond the record, and has an older unfinished record. Only its leader
-    /// knows whether the record is finished.
+    /// Present if the group is a queue that has looked beyond the record, and has an older
+    /// unfinished record. Only its leader knows whether the record is finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_have_passed: bool,
 }
@@ -50,7 +50,8 @@ pub struct GroupOffsets {
 }
 
 impl GroupOffsets {
-    /// Asks the coordinators. A failure is kept instead of returned, because hits are useful without their groups.
+    /// Asks the coordinators. A failure is kept instead of returned, because hits are useful
+    /// without their groups.
     pub async fn fetch(admin: &Admin, topic: &str) -> Self {
         let mut offsets = Self::default();
         if let Err(error) = offsets.add_all(admin, topic).await {
@@ -91,8 +92,8 @@ impl GroupOffsets {
         }
     }
 
-    /// The groups that read the partition, with their positions relative to `offset`. `None` if a failure leaves open whether any
-    /// group reads it.
+    /// The groups that read the partition, with their positions relative to `offset`. `None` if a
+    /// failure leaves open whether any group reads it.
     pub fn positions(
         &self,
         partition: PartitionIndex,

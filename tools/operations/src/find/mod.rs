@@ -1,7 +1,7 @@
 //! Searches a topic by key, header, field or text.
 //!
-//! [`Finder`] runs a search and adds the groups to its hits, and [`Line`] has its results as JSON. Every result ends with a
-//! [`Summary`] that says whether it is complete.
+//! [`Finder`] runs a search and adds the groups to its hits, and [`Line`] has its results as JSON.
+//! Every result ends with a [`Summary`] that says whether it is complete.
 
 mod decoding;
 mod field;

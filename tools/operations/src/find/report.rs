@@ -91,7 +91,8 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// A line for each part of the range that may hold further hits, apart from the limits of the search.
+    /// A line for each part of the range that may hold further hits, apart from the limits of the
+    /// search.
     pub fn omissions(&self, topic: &str) -> Vec<String> {
         let mut lines = Gap::describe_all(topic, &self.gaps);
         lines.extend(self.undecoded.as_ref().map(ToString::to_string));

@@ -1,7 +1,7 @@
 //! Finds out from a sample whether the keys of a topic have a schema.
 //!
-//! The key index knows only stored bytes, so it would rule out such keys unseen. A topic whose producers have changed their
-//! serializer has them at only one end of its logs.
+//! The key index knows only stored bytes, so it would rule out such keys unseen. A topic whose
+//! producers have changed their serializer has them at only one end of its logs.
 //!
 //! The sample has 16 offsets at both ends of the eight longest partitions.
 

@@ -18,8 +18,8 @@ pub struct GroupDone {
     pub offsets: usize,
 }
 
-/// Commits exactly these offsets. The coordinator refuses all of them while the group has members. If it refuses only
-/// some offsets, it commits the others. A queue is reset to these offsets.
+/// Commits exactly these offsets. The coordinator refuses all of them while the group has members.
+/// If it refuses only some offsets, it commits the others. A queue is reset to these offsets.
 pub async fn commit(admin: &Admin, group: &str, offsets: &Offsets) -> Result<GroupDone, Failure> {
     let mut commits = Vec::new();
     for ((topic, partition), offset) in offsets {

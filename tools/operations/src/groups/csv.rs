@@ -1,6 +1,7 @@
 //! Committed offsets as CSV: a header, then one line per partition: `topic,partition,offset`.
 //!
-//! The header is optional, and names may be quoted, so Thalweg and Kafka's own tool can read each other's files.
+//! The header is optional, and names may be quoted, so Thalweg and Kafka's own tool can read each
+//! other's files.
 
 use std::fmt::Write as _;
 
@@ -31,7 +32,8 @@ pub fn parse_offsets(text: &str) -> Result<Offsets, String> {
     let headline_index = lines().position(|line| headline(&cells(line)).is_some()).unwrap_or(0);
     for (index, line) in lines().enumerate() {
         let (line, cells) = (line.trim(), cells(line));
-        // Spreadsheets may end tables with empty rows, and begin files with a line that names the separator.
+        // Spreadsheets may end tables with empty rows, and begin files with a line that names the
+        // separator.
         if cells.iter().all(|cell| cell.is_empty()) || line.starts_with("sep=") {
             continue;
         }
@@ -57,8 +59,8 @@ pub fn parse_offsets(text: &str) -> Result<Offsets, String> {
     Ok(offsets)
 }
 
-/// Splits a line into cells. In some countries spreadsheets separate cells by semicolons or tabs. Then a comma is part of a
-/// cell, as it is in quotes: `"1,234"` must not be read as 1.
+/// Splits a line into cells. In some countries spreadsheets separate cells by semicolons or tabs.
+/// Then a comma is part of a cell, as it is in quotes: `"1,234"` must not be read as 1.
 fn cells(line: &str) -> Vec<&str> {
     let mut is_quoted = false;
     let is_outside = |char: char| {
@@ -83,8 +85,8 @@ fn cells(line: &str) -> Vec<&str> {
     cells
 }
 
-/// Parses a non-negative whole number. Accepts `7.0`, which programs write that only have floating-point numbers, but not
-/// `1.000`, which may mean a thousand.
+/// Parses a non-negative whole number. Accepts `7.0`, which programs write that only have
+/// floating-point numbers, but not `1.000`, which may mean a thousand.
 fn whole(cell: &str) -> Option<i64> {
     let digits = cell.strip_suffix(".0").unwrap_or(cell);
     digits.parse().ok().filter(|number| *number >= 0)
@@ -96,7 +98,8 @@ fn headline(cells: &[&str]) -> Option<[usize; 3]> {
     Some([place("topic")?, place("partition")?, place("offset")?])
 }
 
-/// Parses a line with the columns of the header. Without a header, the line must have exactly the three cells.
+/// Parses a line with the columns of the header. Without a header, the line must have exactly the
+/// three cells.
 fn row(
     line: &str,
     cells: &[&str],

@@ -51,7 +51,8 @@ pub async fn is_queue(admin: &Admin, name: &str) -> Result<bool, Failure> {
     }
 }
 
-/// Returns the open transactions that hold back these groups, and marks the queues that a full disk stops.
+/// Returns the open transactions that hold back these groups, and marks the queues that a full disk
+/// stops.
 pub(super) async fn find_causes(
     admin: &Admin,
     groups: &[DescribedGroup],
@@ -84,11 +85,13 @@ pub struct GroupDescription {
     /// The summed time that partitions had no owner, since the coordinator took over the group.
     pub stall_ms: u64,
     pub commits_per_minute: u64,
-    /// The lag of all partitions together; null unless it is known for every partition with an offset.
+    /// The lag of all partitions together; null unless it is known for every partition with an
+    /// offset.
     pub lag_records: Option<i64>,
     /// The largest lag of any partition in milliseconds; null in the same case.
     pub lag_ms: Option<i64>,
-    /// The unfinished records of a queue, in the partitions whose lag is known; null for other groups.
+    /// The unfinished records of a queue, in the partitions whose lag is known; null for other
+    /// groups.
     pub queue: Option<QueueRecords>,
     /// Null for other groups.
     pub queue_findings: Option<QueueFindings>,

@@ -63,7 +63,8 @@ mod tests {
 
     use super::*;
 
-    /// The summary for these partitions, each given as its committed offset, its lag in records and its lag in milliseconds.
+    /// The summary for these partitions, each given as its committed offset, its lag in records and
+    /// its lag in milliseconds.
     fn said(partitions: &[(i64, i64, i64)]) -> String {
         let offset = |&(committed, lag_records, lag_ms): &(i64, i64, i64)| DescribedOffset {
             partition: PartitionIndex::new(0),

@@ -27,7 +27,8 @@ pub struct GroupSummary {
     pub status: Option<Status>,
     /// The lag of all partitions together; null unless it is known for every partition.
     pub lag_records: Option<i64>,
-    /// The largest lag of any partition in milliseconds; null unless it is known for every partition.
+    /// The largest lag of any partition in milliseconds; null unless it is known for every
+    /// partition.
     pub lag_ms: Option<i64>,
     /// Null for other groups than queues.
     pub queue_findings: Option<QueueFindings>,
@@ -49,8 +50,9 @@ pub enum GroupOrder {
     Trouble,
 }
 
-/// The groups that the user may see: those in one of the `states` and with one of the `statuses`. An empty list selects
-/// all groups. A group whose status is not known may have any status, so it is always listed.
+/// The groups that the user may see: those in one of the `states` and with one of the `statuses`.
+/// An empty list selects all groups. A group whose status is not known may have any status, so it
+/// is always listed.
 pub async fn list(
     admin: &Admin,
     states: &[GroupState],

@@ -1,4 +1,5 @@
-//! Lists, describes and deletes consumer groups and queues, and resets, commits and deletes their offsets.
+//! Lists, describes and deletes consumer groups and queues, and resets, commits and deletes their
+//! offsets.
 
 mod change;
 mod csv;

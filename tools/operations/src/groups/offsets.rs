@@ -11,7 +11,8 @@ use crate::failure::Failure;
 /// Offsets by topic and partition.
 pub type Offsets = BTreeMap<(String, PartitionIndex), Offset>;
 
-/// The topics that still exist. The committed offsets of a deleted topic are kept for a while, without its name.
+/// The topics that still exist. The committed offsets of a deleted topic are kept for a while,
+/// without its name.
 pub(super) fn topics(group: &DescribedGroup) -> impl Iterator<Item = &DescribedTopicOffsets> {
     group.offsets.iter().filter(|topic| !topic.name.is_empty())
 }

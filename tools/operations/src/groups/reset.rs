@@ -115,7 +115,8 @@ impl ResetPartition {
     }
 }
 
-/// Plans a reset of the partitions in `scopes`. Without a scope, these are all partitions of the target or of the group.
+/// Plans a reset of the partitions in `scopes`. Without a scope, these are all partitions of the
+/// target or of the group.
 pub async fn plan_reset(
     admin: &Admin,
     group: &str,

@@ -30,7 +30,8 @@ impl QueueSettings {
         Self(all.into_iter().map(QueueSetting::of).collect())
     }
 
-    /// The error is a sentence that says why the settings are not shown, for example for lack of rights.
+    /// The error is a sentence that says why the settings are not shown, for example for lack of
+    /// rights.
     pub async fn find(admin: &Admin, group: &str) -> Result<Self, String> {
         let reason = match timeout(SETTINGS_MAX, admin.group_settings(group)).await {
             Ok(Ok(settings)) => {

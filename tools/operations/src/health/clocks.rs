@@ -7,11 +7,12 @@ use thalweg_client::{BrokerClock, BrokerId};
 
 use crate::values;
 
-/// Clocks that are synchronized differ by much less. Brokers raise their alert at the same difference.
+/// Clocks that are synchronized differ by much less. Brokers raise their alert at the same
+/// difference.
 const DIFFERENCE_MAX_MS: u64 = 5_000;
 
-/// The clock with which the others are compared: the middle one, so that a single wrong clock is named even if it is the
-/// controller's. Of two clocks, the controller's.
+/// The clock with which the others are compared: the middle one, so that a single wrong clock is
+/// named even if it is the controller's. Of two clocks, the controller's.
 pub(crate) fn reference(clocks: &[BrokerClock], controller: BrokerId) -> Option<BrokerClock> {
     let mut sorted = clocks.to_vec();
     sorted.sort_by_key(|clock| clock.ahead_ms);

@@ -1,4 +1,5 @@
-//! Collects the list of problems: the brokers' check first, so that its entries keep their places, and then the client's view.
+//! Collects the list of problems: the brokers' check first, so that its entries keep their places,
+//! and then the client's view.
 
 use std::time::Duration;
 
@@ -67,7 +68,8 @@ pub async fn find(survey: &ClusterSurvey) -> Health {
     Health { headline, is_unsupported, ..Health::from_iter(problems) }
 }
 
-/// The reasons why a broker may not be stopped now, and the consequences of its stop. Other problems do not count.
+/// The reasons why a broker may not be stopped now, and the consequences of its stop. Other
+/// problems do not count.
 pub async fn before_stop(survey: &ClusterSurvey, stop: BrokerId) -> Result<Health, AdminError> {
     let checked = survey.problems(Some(stop)).await?;
     let mut problems: Vec<_> = checked.problems.into_iter().map(completed).collect();
@@ -111,7 +113,8 @@ fn completed(reported: ClusterProblem) -> Problem {
     Problem { code, is_warning, broker, message, remedy, topics }
 }
 
-/// The brokers' own words tell a full disk from a disk that hangs, and a fenced broker from one that is down.
+/// The brokers' own words tell a full disk from a disk that hangs, and a fenced broker from one
+/// that is down.
 fn broker_states(survey: &ClusterSurvey) -> Vec<Problem> {
     let brokers = survey.cluster.brokers.iter();
     brokers
@@ -127,7 +130,8 @@ fn replace(problems: &mut [Problem], better: Problem) -> Option<Problem> {
     None
 }
 
-/// The obstacles that keep the balancer from repairing the cluster. Without a controller it does not run.
+/// The obstacles that keep the balancer from repairing the cluster. Without a controller it does
+/// not run.
 async fn obstacles(survey: &ClusterSurvey) -> Result<Vec<Problem>, AdminError> {
     if !survey.cluster.is_current || survey.cluster.brokers.len() <= 1 {
         return Ok(Vec::new());

@@ -1,4 +1,5 @@
-//! Says that the states of brokers and partitions are old: without a majority or a controller, the metadata cannot change.
+//! Says that the states of brokers and partitions are old: without a majority or a controller, the
+//! metadata cannot change.
 
 use thalweg_client::{BrokerId, ClusterDescription, VoterAttendance};
 
@@ -56,7 +57,8 @@ fn silent_controller(cluster: &ClusterDescription, silent: &[BrokerId]) -> Optio
     })
 }
 
-/// The warning that no broker has current metadata, although the voters answer this client. Older releases do not tell.
+/// The warning that no broker has current metadata, although the voters answer this client. Older
+/// releases do not tell.
 fn unconfirmed(cluster: &ClusterDescription) -> Option<String> {
     (cluster.metadata_version > 0 && !cluster.is_current).then(|| {
         format!(

@@ -16,7 +16,8 @@ pub struct Health {
     pub problems: Vec<ShownProblem>,
     /// Flaws that do not fail the check.
     pub warnings: Vec<ShownProblem>,
-    /// Says that the states of brokers and partitions are old, because no controller can change them.
+    /// Says that the states of brokers and partitions are old, because no controller can change
+    /// them.
     #[serde(skip)]
     pub headline: Option<String>,
     /// Whether no broker that answers runs a release that can check the cluster.
@@ -87,7 +88,8 @@ impl ShownProblem {
         self.code == kind.code()
     }
 
-    /// Whether something is wrong with the topic now. A topic that only has few replicas works as it should.
+    /// Whether something is wrong with the topic now. A topic that only has few replicas works as
+    /// it should.
     pub fn afflicts(&self, topic: &str) -> bool {
         let is_advice =
             self.is(ProblemKind::SingleReplica) || self.is(ProblemKind::MissingReplicas);

@@ -1,4 +1,5 @@
-//! Finds the mirrors that nobody copies, that have stopped, or that are far behind, and the things without a mirror.
+//! Finds the mirrors that nobody copies, that have stopped, or that are far behind, and the things
+//! without a mirror.
 
 use thalweg_base::{Problem, ProblemKind};
 use thalweg_client::{ClusterSurvey, TimestampMs};

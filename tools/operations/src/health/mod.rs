@@ -1,8 +1,10 @@
-//! Answers whether the cluster is healthy, for `cluster check`, `cluster status`, `top`, the HTTP API and the console.
+//! Answers whether the cluster is healthy, for `cluster check`, `cluster status`, `top`, the HTTP
+//! API and the console.
 //!
-//! One broker checks the metadata, and asks all brokers for their own problems. `find` adds what only a client can see:
-//! brokers that do not answer it, their clocks, and the reports of copiers. The kinds of problems are a table in
-//! `thalweg_base`. Whatever cannot be checked is an entry, too.
+//! One broker checks the metadata, and asks all brokers for their own problems. `find` adds what
+//! only a client can see: brokers that do not answer it, their clocks, and the reports of copiers.
+//! The kinds of problems are a table in `thalweg_base`. Whatever cannot be checked is an entry,
+//! too.
 //!
 //! The list counts the partitions of topics that the user may not describe, but does not name them.
 //! After a restart, a range that a log marks as lost is listed only once a reader has met it.

@@ -3,7 +3,8 @@
 use thalweg_base::{Problem, ProblemKind};
 use thalweg_client::{AdminError, BrokerId, CallError, ClusterSurvey, VoterAttendance};
 
-/// The voters that have answered. In a cluster of one broker, or of a release without voters, the controller is the only one.
+/// The voters that have answered. In a cluster of one broker, or of a release without voters, the
+/// controller is the only one.
 pub async fn attendance(survey: &ClusterSurvey) -> Result<VoterAttendance, AdminError> {
     let mut voters = vec![survey.cluster.controller];
     if survey.cluster.brokers.len() > 1 {

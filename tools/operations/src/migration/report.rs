@@ -12,7 +12,8 @@ use crate::clock::wall_clock;
 /// The group whose offsets are the copied ends of all mirrors.
 pub const PROGRESS_GROUP: &str = "thalweg-migrate";
 
-/// The state of a mirror or of one of its partitions. A topic has the last of its partitions' states.
+/// The state of a mirror or of one of its partitions. A topic has the last of its partitions'
+/// states.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -84,7 +85,8 @@ pub struct Report {
     pub lag_ms: i64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remaining_ms: Option<i64>,
-    /// An end of the source below which no tombstone or marker was missed, and the time of its read.
+    /// An end of the source below which no tombstone or marker was missed, and the time of its
+    /// read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checked: Option<(i64, i64)>,
     /// Offsets that the source has deleted before they were copied.

@@ -1,4 +1,5 @@
-//! The facts of migrations that must outlast every process. They are the records of a compacted topic in the target.
+//! The facts of migrations that must outlast every process. They are the records of a compacted
+//! topic in the target.
 //!
 //! A [`MigrationState`] is only a cache of that topic, so each task may have its own.
 

@@ -1,4 +1,5 @@
-//! The state of each mirror, for `thalweg migrate status`, the copier's own display and the console.
+//! The state of each mirror, for `thalweg migrate status`, the copier's own display and the
+//! console.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -149,7 +150,8 @@ pub async fn mirrors(admin: &Admin) -> Result<Vec<MirrorStatus>, Failure> {
     Ok(status_at(admin, &[], wall_clock()).await?.topics)
 }
 
-/// The stored findings about all sources, except those whose promoted topics are all deleted, and which have no mirror.
+/// The stored findings about all sources, except those whose promoted topics are all deleted, and
+/// which have no mirror.
 pub async fn findings(admin: &Admin) -> Result<Vec<Finding>, Failure> {
     let state = MigrationState::read(admin).await?;
     if state.is_hidden() {

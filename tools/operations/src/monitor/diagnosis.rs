@@ -1,5 +1,5 @@
-//! Decides why a group is behind, for the command line, the HTTP API and the console. The first row that applies names
-//! the status:
+//! Decides why a group is behind, for the command line, the HTTP API and the console. The first row
+//! that applies names the status:
 //!
 //! | condition | status |
 //! |---|---|
@@ -26,7 +26,8 @@
 //! | the trend of the lag is not known, or only locks show that a queue has workers | `Behind` |
 //! | otherwise | `SlowConsumers` |
 //!
-//! The start offset of a queue says little, because a single slow record keeps it. Reads no clock and sends no request.
+//! The start offset of a queue says little, because a single slow record keeps it. Reads no clock
+//! and sends no request.
 //!
 //! Deleted records are counted by their offsets, which include markers and compacted records. The
 //! isolation of members is not known: a group right before an open transaction counts as waiting.
@@ -96,8 +97,9 @@ impl Diagnosed {
         self.partitions.get(self.culprit?)
     }
 
-    /// The key that sorts the gravest trouble first, and then by the records that the group lacks. Groups without trouble
-    /// are equal, so that they keep their places while their lags change; queues with dead or lost jobs come before them.
+    /// The key that sorts the gravest trouble first, and then by the records that the group lacks.
+    /// Groups without trouble are equal, so that they keep their places while their lags change;
+    /// queues with dead or lost jobs come before them.
     pub fn trouble(&self) -> Reverse<(Severity, i64)> {
         let severity = self.status.severity();
         let records = self.lag_records.unwrap_or(0) + self.deleted_records();
@@ -257,13 +259,15 @@ fn has_only_locks(group: &Group) -> bool {
     group.has_readers() && !group.has_active_readers()
 }
 
-/// Whether no job of a queue's partition has waited long for a worker. Its oldest record may be a job with a long delay.
+/// Whether no job of a queue's partition has waited long for a worker. Its oldest record may be a
+/// job with a long delay.
 fn is_served(partition: &Followed) -> bool {
     let due_ms = partition.queue_findings.and_then(|it| it.oldest_due_ms);
     partition.queue.is_some_and(|it| it.ready == 0) || due_ms.is_some_and(|ms| ms <= RECENT_MS_MAX)
 }
 
-/// The cause for which no worker may get most records of a queue, and the partition with the most such records.
+/// The cause for which no worker may get most records of a queue, and the partition with the most
+/// such records.
 fn blockage<'a>(group: &Group, partitions: &[&'a Followed]) -> Option<(Status, &'a Followed)> {
     let QueueRecords { ready, locked, delayed, dead, .. } = group.queue?;
     let behind_keys: u64 = partitions.iter().map(|it| it.behind_keys).sum();
@@ -292,8 +296,9 @@ fn writes(partition: &Followed) -> i64 {
     partition.written_per_second.map_or(0, Rate::tenths)
 }
 
-/// Whether the unread records are from the last seconds. Producers choose the timestamps, which may be years old. So the
-/// age of the transaction before them decides, and the write rate can also show that records are recent.
+/// Whether the unread records are from the last seconds. Producers choose the timestamps, which may
+/// be years old. So the age of the transaction before them decides, and the write rate can also
+/// show that records are recent.
 fn is_recent(partition: &Followed) -> bool {
     if let Some(age_ms) = partition.findings.transaction_age_ms {
         return age_ms <= RECENT_MS_MAX.unsigned_abs();

@@ -1,4 +1,5 @@
-//! The figures of one moment, computed from the newest sample and the history. `thalweg top --once` prints them as JSON.
+//! The figures of one moment, computed from the newest sample and the history. `thalweg top --once`
+//! prints them as JSON.
 
 use std::collections::BTreeMap;
 

@@ -43,7 +43,8 @@ pub struct Group {
     /// For a queue with a lag, its coordinator if that has a full disk.
     #[serde(skip)]
     pub full_broker: Option<i32>,
-    /// Whether a copier has committed all its offsets, so that its consumers run in another cluster.
+    /// Whether a copier has committed all its offsets, so that its consumers run in another
+    /// cluster.
     #[serde(skip)]
     pub is_copied: bool,
     pub members: Vec<Member>,
@@ -86,8 +87,9 @@ pub struct Followed {
     pub written_per_second: Option<Rate>,
     #[serde(skip)]
     pub read_per_second: Option<Rate>,
-    /// The time for which the partition has had an owner, unread records and the same committed offset. In a queue, it has
-    /// had ready records, and the members have finished nothing in that time and the minute before.
+    /// The time for which the partition has had an owner, unread records and the same committed
+    /// offset. In a queue, it has had ready records, and the members have finished nothing in that
+    /// time and the minute before.
     #[serde(skip)]
     pub stalled_ms: Option<i64>,
     /// The instance name of the member, or else its id.
@@ -155,7 +157,8 @@ impl Group {
         }
     }
 
-    /// The greatest known age of an unread record; `None` if the group has a lag whose age is not known anywhere.
+    /// The greatest known age of an unread record; `None` if the group has a lag whose age is not
+    /// known anywhere.
     pub fn age_ms(&self) -> Option<i64> {
         let lacks_age = |it: &Followed| it.lag_ms.is_none();
         self.lag_ms.filter(|ms| *ms > 0 || !self.partitions.iter().any(lacks_age))
@@ -298,9 +301,11 @@ impl Findings {
             stable_records_end: stable.map_or(Offset::NONE, |it| it.records_end),
         };
         let is_held = match queue {
-            // Within a transaction, only a stall tells a waiting member from a reader of uncommitted records.
+            // Within a transaction, only a stall tells a waiting member from a reader of
+            // uncommitted records.
             None => position.is_held() || (position.is_in_transaction() && is_stalled),
-            // For a queue that reads uncommitted records, those behind the transaction would be ready.
+            // For a queue that reads uncommitted records, those behind the transaction would be
+            // ready.
             Some(queue) => {
                 queue.ready == 0
                     && queue.waiting > queue.limited

@@ -37,7 +37,8 @@ struct Position {
     committed: i64,
     high_watermark: i64,
     lag_records: i64,
-    /// The first of the consecutive samples with this committed offset in which a member could have read on.
+    /// The first of the consecutive samples with this committed offset in which a member could have
+    /// read on.
     stalled_since: Option<Duration>,
 }
 
@@ -129,7 +130,8 @@ impl History {
         let (time, before, now) = self.ends(|snapshot| snapshot.logs.get(&key).copied())?;
         Some(Growth {
             records: Rate::of(now.0 - before.0, time),
-            // Retention may have deleted bytes in the meantime. Then the rate is too low, but never negative.
+            // Retention may have deleted bytes in the meantime. Then the rate is too low, but never
+            // negative.
             bytes: Rate::of((now.1 - before.1).max(0), time),
         })
     }

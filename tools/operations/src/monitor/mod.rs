@@ -1,8 +1,8 @@
-//! Watches a cluster for `thalweg top` and the console: samples, the figures of one moment, and their course over time.
-//! The diagnosis of a group is here too, because it rests on these figures.
+//! Watches a cluster for `thalweg top` and the console: samples, the figures of one moment, and
+//! their course over time. The diagnosis of a group is here too, because it rests on these figures.
 //!
-//! Only `poll` sends requests, and `queue` if a disk is full. All other parts are pure: they get samples and the time as arguments. Never changes anything in
-//! the cluster.
+//! Only `poll` sends requests, and `queue` if a disk is full. All other parts are pure: they get
+//! samples and the time as arguments. Never changes anything in the cluster.
 
 mod diagnosis;
 mod figures;

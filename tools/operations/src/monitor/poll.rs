@@ -1,4 +1,5 @@
-//! Requests the figures from the brokers at regular intervals, with a deadline for each round of requests.
+//! Requests the figures from the brokers at regular intervals, with a deadline for each round of
+//! requests.
 
 use std::time::Duration;
 
@@ -18,16 +19,20 @@ use crate::health::{self, Health};
 use crate::remote::remote_sizes;
 use crate::transactions::Holds;
 
-/// The time for the groups while a broker is silent or sick. It may be their coordinator, and must not delay the other figures.
+/// The time for the groups while a broker is silent or sick. It may be their coordinator, and must
+/// not delay the other figures.
 const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 
-/// The time for the moves. Their progress comes from the controller, which must not delay the other figures either.
+/// The time for the moves. Their progress comes from the controller, which must not delay the other
+/// figures either.
 const MOVES_MAX: Duration = Duration::from_secs(1);
 
-/// The time for open transactions and for the disks of queues, whose coordinators may be loading, and for sizes in the store.
+/// The time for open transactions and for the disks of queues, whose coordinators may be loading,
+/// and for sizes in the store.
 const HOLDS_MAX: Duration = Duration::from_secs(1);
 
-/// The least pause between two checks of the cluster, each of which opens a connection to every broker.
+/// The least pause between two checks of the cluster, each of which opens a connection to every
+/// broker.
 const CHECK_PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The subject of a round.
@@ -39,8 +44,8 @@ pub enum Scope {
     TopicsAndGroups,
 }
 
-/// Runs until the receiver is dropped, or the brokers refuse this client. The channel is bounded, so a slow screen slows the
-/// rounds down.
+/// Runs until the receiver is dropped, or the brokers refuse this client. The channel is bounded,
+/// so a slow screen slows the rounds down.
 pub async fn rounds(
     admin: Admin,
     started: Started,
@@ -78,7 +83,8 @@ pub async fn round(
     let is_refusal = |error: &AdminError| {
         matches!(error.code(), Some(ErrorCode::AuthenticationFailed | ErrorCode::NotAuthorized))
     };
-    // A shard that does not load is retried for long, and must not make the whole cluster look silent.
+    // A shard that does not load is retried for long, and must not make the whole cluster look
+    // silent.
     let groups_max = deadline * 2 / 3;
     Ok(match timeout(deadline, sample(admin, scope, started, Some(groups_max))).await {
         Ok(Ok(sample)) => RoundResult::Sample(Box::new(sample)),
@@ -174,7 +180,8 @@ async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Queues, Vec<Unkno
     Ok((described, queues, unknown))
 }
 
-/// Requests two samples, from which rates can be computed, and the list of problems. Any error is final.
+/// Requests two samples, from which rates can be computed, and the list of problems. Any error is
+/// final.
 pub async fn twice(admin: &Admin, interval: Duration) -> Result<([Sample; 2], Health), Failure> {
     let started = Started::now();
     let first = sample(admin, Scope::Cluster, started, None).await?;

@@ -1,4 +1,5 @@
-//! The figures that only queues have: their unfinished records by state, and a full disk that stops them.
+//! The figures that only queues have: their unfinished records by state, and a full disk that stops
+//! them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -31,7 +32,8 @@ pub struct QueueRecords {
 }
 
 impl QueueRecords {
-    /// The names of the states for people, in the order of [`Self::counts`]. The word "dead" is left to the dead jobs.
+    /// The names of the states for people, in the order of [`Self::counts`]. The word "dead" is
+    /// left to the dead jobs.
     pub const STATES: [&str; 5] = ["ready", "locked", "delayed", "waiting", "unwritten"];
 
     pub(super) const fn of(it: &QueuePartition) -> Self {
@@ -105,7 +107,8 @@ impl Queues {
         self.0.values().any(Queue::has_lag)
     }
 
-    /// Marks the queues with a lag whose coordinator has a full disk. Sends no request unless one of `brokers` has a full disk.
+    /// Marks the queues with a lag whose coordinator has a full disk. Sends no request unless one
+    /// of `brokers` has a full disk.
     pub(crate) async fn find_full_disks(&mut self, admin: &Admin, brokers: &[DescribedBroker]) {
         if brokers.iter().all(|broker| full_directories(broker).next().is_none()) {
             return;
@@ -116,7 +119,8 @@ impl Queues {
                 continue;
             };
             let full = full_directories(broker).count();
-            // No description names the directory of a shard, so with several disks only a standstill tells.
+            // No description names the directory of a shard, so with several disks only a
+            // standstill tells.
             let is_stopped = full > 0 && (full == broker.directories.len() || !queue.is_advancing);
             queue.full_broker = is_stopped.then_some(broker.id);
         }

@@ -1,4 +1,5 @@
-//! The trouble of a queue that the states of its unfinished records do not show, with its words and remedies.
+//! The trouble of a queue that the states of its unfinished records do not show, with its words and
+//! remedies.
 
 use std::iter::Sum;
 
@@ -9,16 +10,19 @@ use thalweg_client::{QueueLimit, QueuePartition};
 use super::status::Status;
 use crate::values::{count, grouped};
 
-/// The dead and lost jobs of a queue, the age of its oldest due job, and the limit that holds it up.
+/// The dead and lost jobs of a queue, the age of its oldest due job, and the limit that holds it
+/// up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct QueueFindings {
-    /// The jobs that were finished as dead and not redriven, since the last reset. They are no part of the lag.
+    /// The jobs that were finished as dead and not redriven, since the last reset. They are no part
+    /// of the lag.
     pub dead_jobs: u64,
     /// The unfinished jobs that retention has deleted, since the last reset.
     pub lost_jobs: u64,
     /// The time for which the oldest due job has waited for a worker; null if no such job is known.
     pub oldest_due_ms: Option<i64>,
-    /// `paused`, `locks`, `entries`, `memory`, `saved-state`, `store` or `damage`. Of several limits, a pause or else the last.
+    /// `paused`, `locks`, `entries`, `memory`, `saved-state`, `store` or `damage`. Of several
+    /// limits, a pause or else the last.
     #[serde(serialize_with = "serialize_limit")]
     #[schemars(with = "Option<String>")]
     pub limit: Option<QueueLimit>,
@@ -96,7 +100,8 @@ impl QueueFindings {
 
 impl Sum for QueueFindings {
     fn sum<I: Iterator<Item = Self>>(findings: I) -> Self {
-        // A pause covers all partitions. The other limits are declared in the order of their gravity.
+        // A pause covers all partitions. The other limits are declared in the order of their
+        // gravity.
         let gravity = |limit: &QueueLimit| (*limit == QueueLimit::Paused, *limit);
         findings.fold(Self::default(), |sum, it| Self {
             dead_jobs: sum.dead_jobs + it.dead_jobs,

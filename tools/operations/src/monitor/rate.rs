@@ -8,8 +8,8 @@ use serde::{Serialize, Serializer};
 
 use crate::values;
 
-/// Events per second, stored in tenths, so that a topic with one record every five seconds is not shown as idle. Negative for
-/// a falling count.
+/// Events per second, stored in tenths, so that a topic with one record every five seconds is not
+/// shown as idle. Negative for a falling count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rate(i64);
 
@@ -90,7 +90,8 @@ impl Serialize for Rate {
     }
 }
 
-/// Formats a number in at most seven characters: all digits below 100,000, then three digits and a letter.
+/// Formats a number in at most seven characters: all digits below 100,000, then three digits and a
+/// letter.
 pub fn short(number: i64) -> String {
     const UNITS: [&str; 6] = ["k", "M", "G", "T", "P", "E"];
     if number.unsigned_abs() < 100_000 {

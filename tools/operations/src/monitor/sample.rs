@@ -21,7 +21,8 @@ pub struct Sample {
     pub topics: Vec<DescribedTopic>,
     /// The size in the store of each tiered topic, as far as it is known.
     pub remote_bytes: BTreeMap<String, u64>,
-    /// The groups, or the reason why none are known: a coordinator may be loading while everything else works.
+    /// The groups, or the reason why none are known: a coordinator may be loading while everything
+    /// else works.
     pub groups: Result<Vec<DescribedGroup>, String>,
     /// The groups and shards that are missing, and why.
     pub groups_unknown: Vec<Unknown>,

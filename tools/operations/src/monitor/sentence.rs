@@ -78,7 +78,8 @@ fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -
 }
 
 fn deleted_sentence(group: &Group, culprit: Option<&Followed>) -> String {
-    // A group that has read everything stands at the marker of the last transaction in each partition.
+    // A group that has read everything stands at the marker of the last transaction in each
+    // partition.
     let may_be_markers = culprit.is_some_and(|worst| worst.findings.deleted_records == 1);
     let records = if may_be_markers { "records or transaction markers" } else { "records" };
     match group.deleted_records() {

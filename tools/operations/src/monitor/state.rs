@@ -16,11 +16,13 @@ use super::unknown;
 use crate::health::Health;
 use crate::transactions::Holds;
 
-/// The newest figures. While no broker answers, the last figures stay, and `silence` marks them as old.
+/// The newest figures. While no broker answers, the last figures stay, and `silence` marks them as
+/// old.
 #[derive(Debug)]
 pub struct Monitor {
     pub figures: Arc<Figures>,
-    /// The newest list of problems; `None` until it arrives, and when the figures have shown it to be outdated.
+    /// The newest list of problems; `None` until it arrives, and when the figures have shown it to
+    /// be outdated.
     pub health: Option<Arc<Health>>,
     /// When the newest figures arrived.
     pub sampled_at: Option<Duration>,
@@ -38,7 +40,8 @@ pub struct Monitor {
 }
 
 impl Monitor {
-    /// Rates are computed over `window`, which should be long enough to be steady and short enough to follow changes.
+    /// Rates are computed over `window`, which should be long enough to be steady and short enough
+    /// to follow changes.
     pub fn new(window: Duration) -> Self {
         Self {
             figures: Arc::default(),

@@ -137,7 +137,8 @@ impl Status {
         }
     }
 
-    /// Whether only several samples can show this status. A single description says [`Self::Behind`] instead.
+    /// Whether only several samples can show this status. A single description says
+    /// [`Self::Behind`] instead.
     pub const fn needs_history(self) -> bool {
         matches!(
             self,

@@ -76,7 +76,8 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// Adds the monitor's figures. If half an hour does not fit into `bytes_max`, a shorter time is kept.
+    /// Adds the monitor's figures. If half an hour does not fit into `bytes_max`, a shorter time is
+    /// kept.
     pub fn add(&mut self, monitor: &Monitor, now_ms: i64, bytes_max: usize) {
         let is_silent = monitor.silence.is_some();
         let current = if is_silent { BTreeMap::new() } else { current(monitor) };
@@ -86,7 +87,8 @@ impl Timeline {
         self.push(now_ms, current, is_unknown, bytes_max);
     }
 
-    /// A metric without a current value is dropped, unless `is_unknown`: its topic or group is deleted, or now forbidden.
+    /// A metric without a current value is dropped, unless `is_unknown`: its topic or group is
+    /// deleted, or now forbidden.
     fn push(
         &mut self,
         now_ms: i64,

@@ -20,7 +20,8 @@ impl Trend {
 
     /// The growth of the lag; `None` if the samples cover too little time.
     ///
-    /// The lag rises until each commit and falls with it, so the lowest samples of the periods are compared.
+    /// The lag rises until each commit and falls with it, so the lowest samples of the periods are
+    /// compared.
     pub(super) fn rate(&self) -> Option<Rate> {
         let ((first, _), (now, _)) = (self.0.front()?, self.0.back()?);
         let lowest = |is_recent: bool| {

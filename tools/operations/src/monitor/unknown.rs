@@ -1,4 +1,5 @@
-//! Explains why groups are missing: one line per cause, since a loading broker returns the same error for every shard.
+//! Explains why groups are missing: one line per cause, since a loading broker returns the same
+//! error for every shard.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -35,8 +36,8 @@ impl Unknown {
     }
 }
 
-/// Groups everything that is missing from a round by its cause. Groups that were deleted after they were listed are not
-/// missing.
+/// Groups everything that is missing from a round by its cause. Groups that were deleted after they
+/// were listed are not missing.
 pub fn by_cause(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<Unknown> {
     let shards = shards.iter().map(|it| (Part::Shard, &it.error));
     let groups = groups.iter().filter_map(|it| Some((Part::Group, it.error.as_ref()?)));

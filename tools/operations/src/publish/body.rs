@@ -51,8 +51,8 @@ impl Body {
         Ok(Self { bytes, content, has_lines })
     }
 
-    /// The warning if the body seems to hold other records than `shape` makes of it. Only for values and keys: any other
-    /// format says what the body is.
+    /// The warning if the body seems to hold other records than `shape` makes of it. Only for
+    /// values and keys: any other format says what the body is.
     pub fn doubt(&self, shape: &Shape, media_type: &str) -> Option<String> {
         match shape.format {
             Format::Value if self.has_lines => doubt_about_lines(media_type, &self.bytes),
@@ -83,7 +83,8 @@ impl Body {
         Ok(Parts::Lines(Box::new((1..).zip(lines.map(Cow::Borrowed)))))
     }
 
-    /// Parses a part, and checks that it is what the content promises. `None` if the part holds no record.
+    /// Parses a part, and checks that it is what the content promises. `None` if the part holds no
+    /// record.
     pub(super) fn checked<'a>(
         &self,
         shape: &'a Shape,
@@ -92,7 +93,8 @@ impl Body {
         let is_blank = part.trim_ascii().is_empty();
         match self.content {
             Content::Json if is_blank && self.has_lines => return Ok(None),
-            // The shape parses such lines anyway, but only a line can be the beginning of a longer value.
+            // The shape parses such lines anyway, but only a line can be the beginning of a longer
+            // value.
             Content::Json if !(shape.is_json() && self.has_lines) => {
                 serde_json::from_slice::<&RawValue>(part).map_err(|error| {
                     let unfinished = json::unfinished(part, &error).filter(|_| self.has_lines);

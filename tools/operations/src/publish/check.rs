@@ -14,18 +14,21 @@ use crate::{Failure, FailureKind, values};
 /// The most lines in a body, which bounds the list of failed lines.
 const LINES_MAX: u32 = 1_000_000;
 
-/// The most bytes in all records of a body. A key or header for every line makes them larger than the body.
+/// The most bytes in all records of a body. A key or header for every line makes them larger than
+/// the body.
 const RECORDS_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// The bytes that a producer reserves in a batch for the lengths and deltas of a record, and of each header.
+/// The bytes that a producer reserves in a batch for the lengths and deltas of a record, and of
+/// each header.
 const RECORD_OVERHEAD_BYTES: usize = 64;
 const HEADER_OVERHEAD_BYTES: usize = 20;
 
 /// The upper bound of a producer's options.
 const PRODUCER_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// The value of a producer's `record_bytes_max` that admits every record that the topic takes. The topic's limit applies after
-/// compression, and to the exact size, which the producer overestimates.
+/// The value of a producer's `record_bytes_max` that admits every record that the topic takes. The
+/// topic's limit applies after compression, and to the exact size, which the producer
+/// overestimates.
 pub fn record_bytes_max(topic: &DescribedTopic, is_compressed: bool) -> usize {
     const MARGIN_BYTES: usize = RECORD_OVERHEAD_BYTES + 200 * HEADER_OVERHEAD_BYTES;
     let limit = if is_compressed { usize::MAX } else { batch_bytes_max(topic) };
@@ -100,7 +103,8 @@ impl TopicRules {
         ))
     }
 
-    /// The partition that a line names, if the shape keeps partitions. Fails if the topic lacks that partition.
+    /// The partition that a line names, if the shape keeps partitions. Fails if the topic lacks
+    /// that partition.
     pub fn kept_partition(&self, shape: &Shape, line: &[u8]) -> Result<Option<i32>, Failure> {
         let kept = shape.kept_partition(line);
         let kept = kept.map_err(|problem| Failure::new(FailureKind::Invalid, problem))?;
@@ -166,7 +170,8 @@ fn too_large(text: String) -> Failure {
     Failure::new(FailureKind::Refused(ErrorCode::BatchTooLarge), text)
 }
 
-/// The exact size of a batch with only this record, so that a copy of the largest record that a topic holds is not refused.
+/// The exact size of a batch with only this record, so that a copy of the largest record that a
+/// topic holds is not refused.
 fn batch_bytes(shape: &Shape, draft: &Draft<'_>) -> usize {
     /// The attributes, and the deltas of timestamp and offset.
     const FIXED_BYTES: usize = 3;

@@ -14,8 +14,8 @@ use crate::{Failure, values};
 /// The most records that wait for their acknowledgement. Sending pauses at this number.
 const WAITING_MAX: usize = 64 * 1024;
 
-/// Sends all records and waits for their outcomes. After a failure no further record is sent, so that a body does not wait for
-/// one delivery timeout after the other.
+/// Sends all records and waits for their outcomes. After a failure no further record is sent, so
+/// that a body does not wait for one delivery timeout after the other.
 pub(super) async fn deliver(
     producer: &Producer,
     shape: &Shape,

@@ -1,6 +1,7 @@
 //! Notices input that seems to be divided into records in another way than its options say.
 //!
-//! These are guesses, so they only give warnings. `--format bytes` states that the input is meant as it is.
+//! These are guesses, so they only give warnings. `--format bytes` states that the input is meant
+//! as it is.
 
 use serde::de::IgnoredAny;
 
@@ -17,7 +18,8 @@ const CSV_LABELS: [&str; 4] = ["csv", "tsv", "-separated-values", "ms-excel"];
 
 const SILENCE: &str = "`--format bytes` turns this warning off";
 
-/// The warning for input of which each line becomes a record. `label` is its file name or media type.
+/// The warning for input of which each line becomes a record. `label` is its file name or media
+/// type.
 pub fn doubt_about_lines(label: &str, first_lines: &[u8]) -> Option<String> {
     let mut lines = filled_lines(first_lines);
     let (first, is_alone) = (lines.next()?, lines.next().is_none());
@@ -41,7 +43,8 @@ pub fn doubt_about_lines(label: &str, first_lines: &[u8]) -> Option<String> {
     Some(format!("{doubt}; {SILENCE}"))
 }
 
-/// The warning for a body that becomes one record. `is_json` says that it is known to be one JSON value.
+/// The warning for a body that becomes one record. `is_json` says that it is known to be one JSON
+/// value.
 pub(super) fn doubt_about_body(media_type: &str, body: &[u8], is_json: bool) -> Option<String> {
     let body = body.trim_ascii();
     let after_first = || after_object(body).filter(|_| !is_json);

@@ -62,7 +62,8 @@ pub struct Encoders {
     value: Option<Arc<VersionEncoder>>,
 }
 
-/// The encoders that one client has used last. Its lock lets the client compile one schema at a time.
+/// The encoders that one client has used last. Its lock lets the client compile one schema at a
+/// time.
 #[derive(Debug, Default)]
 pub struct EncoderCache(Mutex<VecDeque<Arc<VersionEncoder>>>);
 
@@ -75,7 +76,8 @@ struct VersionEncoder {
 }
 
 impl EncoderCache {
-    /// Asks the cluster's registry each time, so that the latest version and the client's rights apply.
+    /// Asks the cluster's registry each time, so that the latest version and the client's rights
+    /// apply.
     pub async fn get(&self, client: &Client, options: &SchemaOptions) -> Result<Encoders, Failure> {
         let SchemaOptions { key, value, message } = options;
         if message.is_some() && key.is_none() && value.is_none() {
@@ -163,7 +165,8 @@ impl Encoders {
         self.value.as_ref().is_some_and(|value| value.encoder.has_numbers(heading))
     }
 
-    /// Leaves a missing key or value missing. Removes a header with another schema, which readers would prefer.
+    /// Leaves a missing key or value missing. Removes a header with another schema, which readers
+    /// would prefer.
     pub fn apply(&self, draft: &mut Draft<'_>, spellings: &Spellings) -> Result<(), String> {
         if let (Some(encoder), Some(key)) = (&self.key, &mut draft.key) {
             let has_header = draft.headers.iter().any(|(name, _)| name == KEY_SCHEMA_HEADER);
@@ -220,8 +223,9 @@ impl VersionEncoder {
         }
     }
 
-    /// Keys from options and fields have no quotation marks, so a key that does not fit as JSON is tried as a string. That
-    /// would change the type of a key that has had a schema, also in a header.
+    /// Keys from options and fields have no quotation marks, so a key that does not fit as JSON is
+    /// tried as a string. That would change the type of a key that has had a schema, also in a
+    /// header.
     fn encode_key(
         &self,
         key: &[u8],

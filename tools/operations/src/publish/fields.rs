@@ -49,7 +49,8 @@ impl FieldPath {
         Ok(found)
     }
 
-    /// The column of this name in a row of CSV. Headings are typed by people, so the case of their letters may differ.
+    /// The column of this name in a row of CSV. Headings are typed by people, so the case of their
+    /// letters may differ.
     pub(super) fn column(&self, row: &RawValue) -> Result<Self, String> {
         let (wanted, cells) = (self.names.join("."), fields(row).unwrap_or_default());
         let similar = || cells.keys().find(|name| name.to_lowercase() == wanted.to_lowercase());

@@ -14,7 +14,8 @@ use super::draft::{Draft, Header};
 use super::encoding::{Encoders, Spelling, Spellings};
 use crate::{text, timestamp};
 
-/// The fields of a record. The topic is accepted but ignored, and the partition is read only on request.
+/// The fields of a record. The topic is accepted but ignored, and the partition is read only on
+/// request.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Printed<'a> {
@@ -53,7 +54,8 @@ enum Encoding {
 pub(super) const LIST_HINT: &str =
     "; expected one value on each line (JSON Lines): convert the array with `jq -c '.[]' FILE`";
 
-/// Parses a line. A part that was decoded keeps its bytes, unless it has an encoder, which needs its JSON.
+/// Parses a line. A part that was decoded keeps its bytes, unless it has an encoder, which needs
+/// its JSON.
 pub(super) fn record<'a>(
     line: &'a [u8],
     encoders: &Encoders,
@@ -141,7 +143,8 @@ pub(super) fn partition(line: &[u8]) -> Result<i32, String> {
     })
 }
 
-/// Explains a line that is only the beginning of a JSON value, as in a file that is formatted for people.
+/// Explains a line that is only the beginning of a JSON value, as in a file that is formatted for
+/// people.
 pub(super) fn unfinished(line: &[u8], error: &serde_json::Error) -> Option<String> {
     match line.trim_ascii() {
         _ if !error.is_eof() || text::is_odd(line) => None,
@@ -169,8 +172,9 @@ pub(super) fn problem(line: &[u8], error: &serde_json::Error) -> String {
     }
 }
 
-/// The record's timestamp; `None` for null and -1. A record with an offset was printed by `consume`, so its number is
-/// milliseconds. In other records it may also be seconds, and a string may be a date.
+/// The record's timestamp; `None` for null and -1. A record with an offset was printed by
+/// `consume`, so its number is milliseconds. In other records it may also be seconds, and a string
+/// may be a date.
 fn moment(json: &str, is_printed: bool) -> Result<Option<TimestampMs>, String> {
     match json.parse::<i64>() {
         _ if json == "null" => return Ok(None),

@@ -1,8 +1,8 @@
 //! Turns lines into records, and publishes the records of a body that is in memory as a whole.
 //!
 //! [`Table`] turns a row of CSV into a line.
-//! [`Shape`] parses a line, for every frontend. [`Publisher`] checks all records of a [`Body`] before it sends the first, and
-//! reports the outcome of each.
+//! [`Shape`] parses a line, for every frontend. [`Publisher`] checks all records of a [`Body`]
+//! before it sends the first, and reports the outcome of each.
 
 mod body;
 mod check;

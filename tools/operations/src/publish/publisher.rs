@@ -1,7 +1,8 @@
 //! Lends a producer to each request that publishes.
 //!
-//! A request has its producer alone, so that its records never share a refused batch with those of another request. Producers
-//! are used again, because each needs an id from the controller and leaves state in every partition that it writes to.
+//! A request has its producer alone, so that its records never share a refused batch with those of
+//! another request. Producers are used again, because each needs an id from the controller and
+//! leaves state in every partition that it writes to.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -26,7 +27,8 @@ const BATCH_BYTES: usize = 1024 * 1024;
 /// The memory of a producer, in addition to one batch.
 const MEMORY_BYTES: usize = 16 * 1024 * 1024;
 
-/// Longer than an election, and shorter than the time after which a silent HTTP connection is closed.
+/// Longer than an election, and shorter than the time after which a silent HTTP connection is
+/// closed.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The time in which another replica takes over from a leader whose disk is full.
@@ -38,7 +40,8 @@ pub struct Publisher {
     idle: Mutex<VecDeque<(Purpose, Producer)>>,
 }
 
-/// The requests that a producer suits. A producer remembers its topic, so a topic that was replaced or has grown gets another.
+/// The requests that a producer suits. A producer remembers its topic, so a topic that was replaced
+/// or has grown gets another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Purpose {
     topic: TopicId,
@@ -56,7 +59,8 @@ impl Purpose {
 }
 
 impl Publisher {
-    /// Publishes the records of a body. After an error nothing is stored; records that fail later are listed in the result.
+    /// Publishes the records of a body. After an error nothing is stored; records that fail later
+    /// are listed in the result.
     pub async fn publish(
         &self,
         client: &Client,

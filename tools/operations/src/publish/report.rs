@@ -31,7 +31,8 @@ pub struct Publication {
     /// The records without an acknowledgement, by cause; absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed: Vec<FailedLines>,
-    /// Signs that the body was meant as other records than those that were stored; absent if there are none.
+    /// Signs that the body was meant as other records than those that were stored; absent if there
+    /// are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -51,7 +52,8 @@ pub struct StoredRecords {
 pub struct FailedLines {
     #[serde(skip)]
     pub kind: FailureKind,
-    /// The name of the error. With `outcome_unknown` or `not_enough_replicas_after_append` the records may be stored.
+    /// The name of the error. With `outcome_unknown` or `not_enough_replicas_after_append` the
+    /// records may be stored.
     pub error: String,
     /// The message for the first of the records.
     pub message: String,

@@ -29,8 +29,9 @@ pub struct Republished {
     pub offset: i64,
 }
 
-/// Copies committed records with their bytes, headers and timestamps, each partition in the order of its offsets. A copy
-/// keeps its partition if both topics have as many partitions. Checks every record before it publishes the first.
+/// Copies committed records with their bytes, headers and timestamps, each partition in the order
+/// of its offsets. A copy keeps its partition if both topics have as many partitions. Checks every
+/// record before it publishes the first.
 pub async fn republish(
     client: &Client,
     publisher: &Publisher,

@@ -13,8 +13,8 @@ const SAMPLE_COUNT: usize = 20;
 
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// The warning if the newest records of the topic have a schema that the draft lacks. `None` also if they cannot be read: a
-/// user may have only the right to write.
+/// The warning if the newest records of the topic have a schema that the draft lacks. `None` also
+/// if they cannot be read: a user may have only the right to write.
 pub async fn missing_schema(
     client: &Client,
     topic: &ReadRequest,

@@ -29,7 +29,8 @@ pub enum Format {
     Value,
     /// The value of a record, byte for byte: nothing is decompressed, converted or removed
     Bytes,
-    /// The key of a record without a value (a tombstone), which deletes the key from a compacted topic
+    /// The key of a record without a value (a tombstone), which deletes the key from a compacted
+    /// topic
     Key,
     /// A whole record, as `consume --format json` prints it
     Json,
@@ -137,8 +138,9 @@ impl Shape {
         Ok(table)
     }
 
-    /// Parses a line. Returns `None` for an empty line if lines contain JSON or keys, or if all have the same key: the empty
-    /// value would replace that of the line before. Otherwise an empty line is a record with an empty value.
+    /// Parses a line. Returns `None` for an empty line if lines contain JSON or keys, or if all
+    /// have the same key: the empty value would replace that of the line before. Otherwise an empty
+    /// line is a record with an empty value.
     pub fn draft<'a>(&'a self, line: &'a [u8]) -> Result<Option<Draft<'a>>, String> {
         let has_fields = self.has_fields();
         let needs_content = self.is_json()

@@ -1,6 +1,7 @@
 //! Turns each row of CSV into a JSON object, whose fields have the names in the heading.
 //!
-//! Every cell stays text: `007` and `1,5` have no type that could be told from the file. Only a schema gives it a type, later.
+//! Every cell stays text: `007` and `1,5` have no type that could be told from the file. Only a
+//! schema gives it a type, later.
 //!
 //! A first column without a name, as pandas and R write it, is named `column_1`. Empty columns
 //! without a name are left out. A repeated heading is skipped with a warning. A number or date in
@@ -52,7 +53,8 @@ pub struct Table<R> {
 }
 
 impl<R: BufRead> Table<R> {
-    /// Reads the heading. Malformed CSV is an error of the kind `InvalidData`, which names the line.
+    /// Reads the heading. Malformed CSV is an error of the kind `InvalidData`, which names the
+    /// line.
     pub fn open(input: R, options: &CsvOptions) -> io::Result<Self> {
         let mut rows = Rows::open(input, options)?;
         let heading = if options.columns.is_empty() { rows.read()? } else { None };
@@ -81,7 +83,8 @@ impl<R: BufRead> Table<R> {
         })
     }
 
-    /// Refuses numbers such as `1.234` unless commas separate the cells: countries with a decimal comma use other separators.
+    /// Refuses numbers such as `1.234` unless commas separate the cells: countries with a decimal
+    /// comma use other separators.
     pub(super) fn doubt_decimal_points(&mut self, encoders: &Encoders) {
         if self.rows.separator() != ',' {
             let has_numbers = |index: &usize| encoders.has_numbers(&self.names[*index]);

@@ -22,7 +22,8 @@ const NAME_BYTES_MAX: usize = 255;
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct QueueRequest {
-    /// The name. A consumer group with this name and without members becomes the queue, at the same offsets.
+    /// The name. A consumer group with this name and without members becomes the queue, at the same
+    /// offsets.
     #[schemars(length(min = 1))]
     pub group: String,
     /// Succeed even if the queue exists already; it is not changed.
@@ -172,7 +173,8 @@ async fn apply(
             missing.extend(missing_dead_letter_topic(admin, name).await?);
         }
     }
-    // The settings come first: the broker checks them, and no record may be delivered without its key order.
+    // The settings come first: the broker checks them, and no record may be delivered without its
+    // key order.
     if !changes.is_empty() {
         settings =
             QueueSettings::of(admin.alter_group_settings(group, changes).await?).changed_values();

@@ -23,7 +23,8 @@ const CHOSEN_MAX: usize = 1_000;
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JobChoice {
-    /// Positions such as `mails:0/17`. The topic may be left out if `topic` names it, or if the queue has only one.
+    /// Positions such as `mails:0/17`. The topic may be left out if `topic` names it, or if the
+    /// queue has only one.
     #[serde(default)]
     pub jobs: Vec<String>,
     /// Instead of positions: the key whose locked, delayed or blocking job is meant.
@@ -36,7 +37,8 @@ pub struct JobChoice {
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SkipRequest {
-    /// Drop the jobs without dead letters. A queue without a dead-letter topic skips jobs only with this.
+    /// Drop the jobs without dead letters. A queue without a dead-letter topic skips jobs only with
+    /// this.
     #[serde(default)]
     pub no_dead_letter: bool,
     /// Also take a locked job from its worker, which may still be running it.
@@ -64,8 +66,8 @@ pub struct ChangedJob {
     pub job: String,
     #[serde(flatten)]
     pub position: JobPosition,
-    /// `changed`; or, without a change, `ready`, `locked`, `waiting`, `dead`, `finished`, `gone` or `full`; or `failed`, after which
-    /// the change may be stored or not.
+    /// `changed`; or, without a change, `ready`, `locked`, `waiting`, `dead`, `finished`, `gone` or
+    /// `full`; or `failed`, after which the change may be stored or not.
     pub outcome: &'static str,
     /// Whether the job is as requested, also without a change.
     pub fulfilled: bool,
@@ -201,7 +203,8 @@ impl JobChoice {
         self.jobs.iter().map(|job| JobPosition::parse(job, topic).map_err(Failure::usage)).collect()
     }
 
-    /// Never guesses: a key may have jobs in several topics or partitions, and without key order many jobs.
+    /// Never guesses: a key may have jobs in several topics or partitions, and without key order
+    /// many jobs.
     async fn first_of_key(
         &self,
         client: &Client,

@@ -16,7 +16,8 @@ use crate::wording;
 
 const CACHED_QUEUES_MAX: usize = 1_000;
 
-/// The handles of one client's queues. A handle knows its topics, so that not every request asks the coordinator.
+/// The handles of one client's queues. A handle knows its topics, so that not every request asks
+/// the coordinator.
 #[derive(Debug, Default)]
 pub struct QueueCache(Mutex<HashMap<String, Queue>>);
 

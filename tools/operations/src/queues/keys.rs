@@ -144,7 +144,8 @@ impl Keys {
         }))
     }
 
-    /// Accounts for the offsets that the error concerns, or fails if it concerns all further offsets.
+    /// Accounts for the offsets that the error concerns, or fails if it concerns all further
+    /// offsets.
     fn pass(&mut self, error: ConsumeError) -> Result<(), Failure> {
         match error {
             ConsumeError::Corrupt { offset, next_good, .. } => {

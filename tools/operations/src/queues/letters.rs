@@ -1,4 +1,5 @@
-//! Reads the dead letters of a queue. Several queues may share a dead-letter topic, and anybody may write to it.
+//! Reads the dead letters of a queue. Several queues may share a dead-letter topic, and anybody may
+//! write to it.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -46,7 +47,8 @@ pub(super) struct Letter<'a> {
 }
 
 impl<'a> Letter<'a> {
-    /// `None` for a record that is no letter of this queue. The last of repeated headers counts: earlier ones are copies.
+    /// `None` for a record that is no letter of this queue. The last of repeated headers counts:
+    /// earlier ones are copies.
     pub(super) fn parse(record: &'a ConsumedRecord, group: &str) -> Option<Self> {
         if record.headers.last("__dlq.errors.group")?? != group.as_bytes() {
             return None;
@@ -89,7 +91,8 @@ pub(super) async fn letter_topic(admin: &Admin, group: &str) -> Result<String, F
     })
 }
 
-/// Visits the records of the range in their order. Returns the offsets that are damaged, or that retention has just deleted.
+/// Visits the records of the range in their order. Returns the offsets that are damaged, or that
+/// retention has just deleted.
 pub(super) async fn scan(
     client: &Client,
     range: &PartitionRange,

@@ -141,7 +141,8 @@ pub struct ListedJob {
     pub redriven: bool,
 }
 
-/// Fails if no partition answers. If only some partitions do not answer, [`JobListing::check`] fails.
+/// Fails if no partition answers. If only some partitions do not answer, [`JobListing::check`]
+/// fails.
 pub async fn list_jobs(
     client: &Client,
     group: &str,
@@ -315,7 +316,8 @@ impl ListedJob {
         }
     }
 
-    /// The due time or the end of the lock, such as `due in 15 min`; empty for a job without a time.
+    /// The due time or the end of the lock, such as `due in 15 min`; empty for a job without a
+    /// time.
     pub fn timing(&self, now: TimestampMs) -> String {
         match (self.due_at, self.locked_until) {
             (Some(time), _) => format!("due {}", time_until(time, now)),

@@ -1,5 +1,5 @@
-//! Creates, changes and pauses queues; lists, retries, skips and redrives their jobs; and receives and acknowledges their
-//! records for callers that keep no state.
+//! Creates, changes and pauses queues; lists, retries, skips and redrives their jobs; and receives
+//! and acknowledges their records for callers that keep no state.
 //!
 //! A queue is a group, so [`groups`](crate::groups) describes, resets and deletes it.
 

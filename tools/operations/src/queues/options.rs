@@ -1,4 +1,5 @@
-//! The options that the creation and the change of a queue share, and the settings for which they stand.
+//! The options that the creation and the change of a queue share, and the settings for which they
+//! stand.
 
 use std::collections::BTreeMap;
 
@@ -26,19 +27,22 @@ pub struct QueueOptions {
     /// Create those of the topics that do not exist.
     #[serde(default)]
     pub create_topics: bool,
-    /// Where to start in partitions without an offset of the group: `beginning` (the default), `end`, a time, or how long ago.
+    /// Where to start in partitions without an offset of the group: `beginning` (the default),
+    /// `end`, a time, or how long ago.
     pub from: Option<String>,
     /// Deliver a record only when all earlier records of its key are finished.
     pub ordered: Option<bool>,
     /// The most deliveries of a record; 0 is unlimited. A new queue has 5.
     #[schemars(range(max = 32_767))]
     pub attempts: Option<u16>,
-    /// The time in which a worker must acknowledge a record or renew its lock. A new queue has `30s`.
+    /// The time in which a worker must acknowledge a record or renew its lock. A new queue has
+    /// `30s`.
     pub lock: Option<String>,
-    /// The delay after the first failed attempt, which doubles with each attempt. A new queue has `1s`.
+    /// The delay after the first failed attempt, which doubles with each attempt. A new queue has
+    /// `1s`.
     pub backoff: Option<String>,
-    /// The topic for records that are rejected or out of attempts; it is created if necessary. An empty name drops them. A new
-    /// queue has `dlq.GROUP`.
+    /// The topic for records that are rejected or out of attempts; it is created if necessary. An
+    /// empty name drops them. A new queue has `dlq.GROUP`.
     pub dead_letter_topic: Option<String>,
     /// Other settings of the group, such as `share.retry.backoff.max.ms`.
     #[serde(default, deserialize_with = "settings::pairs")]
@@ -84,7 +88,8 @@ impl QueueOptions {
     }
 }
 
-/// The settings in which a new queue differs from Kafka's defaults, so that it skips and drops no record.
+/// The settings in which a new queue differs from Kafka's defaults, so that it skips and drops no
+/// record.
 pub(super) fn presets(group: &str) -> BTreeMap<String, String> {
     let presets: [(&str, &str); 5] = [
         ("share.auto.offset.reset", "earliest"),

@@ -27,7 +27,8 @@ pub struct QueuePause {
     pub paused: bool,
 }
 
-/// After an error that names partitions, the setting is stored, and their leaders apply it as soon as it reaches them.
+/// After an error that names partitions, the setting is stored, and their leaders apply it as soon
+/// as it reaches them.
 pub async fn set_paused(
     admin: &Admin,
     group: &str,

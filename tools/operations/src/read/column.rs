@@ -18,7 +18,8 @@ pub struct Column {
 }
 
 impl Column {
-    /// The field of a JSON document: the content of a string, or else its JSON. Several fields become a JSON list.
+    /// The field of a JSON document: the content of a string, or else its JSON. Several fields
+    /// become a JSON list.
     pub fn cell(&self, document: &[u8]) -> Option<String> {
         let fields = fields_at(document, &self.path);
         let json = |field: &[u8]| String::from_utf8_lossy(field).into_owned();

@@ -1,7 +1,7 @@
 //! Records as CSV that a spreadsheet opens as text.
 //!
-//! A spreadsheet runs a cell that looks like a formula, and changes digits that look like a number. Such a cell gets an
-//! apostrophe in front. So CSV is for people; only JSON keeps every byte.
+//! A spreadsheet runs a cell that looks like a formula, and changes digits that look like a number.
+//! Such a cell gets an apostrophe in front. So CSV is for people; only JSON keeps every byte.
 
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -66,7 +66,8 @@ impl CsvRows {
     /// Writes one row of any cells.
     pub fn write_cells(out: &mut dyn Write, cells: &[impl AsRef<str>]) -> io::Result<()> {
         let mut builder = csv::WriterBuilder::new();
-        // With quotes around all text, a spreadsheet that splits at semicolons begins no new cell inside of a text.
+        // With quotes around all text, a spreadsheet that splits at semicolons begins no new cell
+        // inside of a text.
         builder.terminator(csv::Terminator::CRLF).quote_style(csv::QuoteStyle::NonNumeric);
         // A flush of the library's writer would flush `out` for each row.
         let mut row = builder.buffer_capacity(256).from_writer(Vec::new());

@@ -58,8 +58,8 @@ impl Gap {
         gaps.flatten().collect()
     }
 
-    /// A line for each gap, except where a search has only stopped. Of many gaps, the first ones are named and the others
-    /// counted.
+    /// A line for each gap, except where a search has only stopped. Of many gaps, the first ones
+    /// are named and the others counted.
     pub fn describe_all<'a>(topic: &str, gaps: impl IntoIterator<Item = &'a Self>) -> Vec<String> {
         let mut described = gaps.into_iter().filter_map(|gap| gap.describe(topic));
         let mut lines: Vec<String> = described.by_ref().take(NAMED_MAX).collect();

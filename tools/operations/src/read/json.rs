@@ -24,7 +24,8 @@ pub enum Encoding {
 }
 
 impl Encoding {
-    /// Decodes a key and a value that have a schema. Base64 asks for the bytes, so then nothing is decoded.
+    /// Decodes a key and a value that have a schema. Base64 asks for the bytes, so then nothing is
+    /// decoded.
     pub async fn decode(self, decoder: &Decoder, record: &ConsumedRecord) -> DecodedRecord {
         if self == Self::Base64 {
             return DecodedRecord::NONE;
@@ -49,8 +50,8 @@ pub struct JsonRecord<'a> {
     /// The encoding of key, value and headers; `None` for text.
     #[serde(skip_serializing_if = "Option::is_none")]
     encoding: Option<&'static str>,
-    /// The exact bytes in Base64, if the field without this suffix is decoded with a schema, or is not valid UTF-8 and so
-    /// contains U+FFFD.
+    /// The exact bytes in Base64, if the field without this suffix is decoded with a schema, or is
+    /// not valid UTF-8 and so contains U+FFFD.
     #[serde(skip_serializing_if = "Option::is_none")]
     key_base64: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -86,7 +87,8 @@ struct RecordSchema {
     /// The paths of the values that do not fit their type, and so are shown raw.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     raw_fields: Vec<String>,
-    /// The text of the JSON if Apicurio's serializer has written this Avro decimal. The bytes allow both readings.
+    /// The text of the JSON if Apicurio's serializer has written this Avro decimal. The bytes allow
+    /// both readings.
     #[serde(skip_serializing_if = "Option::is_none")]
     other_reading: Option<String>,
 }

@@ -1,8 +1,8 @@
-//! Reads the records of a topic without joining a group: a range, a page of a range, a single record, or new records as they
-//! arrive.
+//! Reads the records of a topic without joining a group: a range, a page of a range, a single
+//! record, or new records as they arrive.
 //!
-//! Owns where reading starts and ends, the account of the offsets that a reader does not get, and the forms of a record in JSON
-//! and CSV. Never commits an offset.
+//! Owns where reading starts and ends, the account of the offsets that a reader does not get, and
+//! the forms of a record in JSON and CSV. Never commits an offset.
 
 mod column;
 mod export;

@@ -1,7 +1,8 @@
 //! A page of records from one edge of a range, ordered by timestamp.
 //!
-//! For N records, reads a window of N offsets at the edge of each partition. Compaction and transactions leave fewer records
-//! there; then it reads those partitions again with a larger window whose further records may still belong to the page.
+//! For N records, reads a window of N offsets at the edge of each partition. Compaction and
+//! transactions leave fewer records there; then it reads those partitions again with a larger
+//! window whose further records may still belong to the page.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,8 @@ pub struct Page {
     pub records: Vec<ConsumedRecord>,
     /// The ends of the range.
     pub ends: Positions,
-    /// The cursor of the next page in the same direction: the partitions that may have further records.
+    /// The cursor of the next page in the same direction: the partitions that may have further
+    /// records.
     pub next: Option<Positions>,
     pub gaps: Vec<Gap>,
     /// Whether the page has fewer records because of [`ReadRequest::newest_bytes_max`].
@@ -45,13 +47,15 @@ pub(super) enum Tolerance {
     None,
 }
 
-/// Reads the newest `count` records, or as many of them as fit into their memory. Ignores the start and the end of the request.
+/// Reads the newest `count` records, or as many of them as fit into their memory. Ignores the start
+/// and the end of the request.
 pub async fn newest(client: &Client, request: &ReadRequest, count: usize) -> Result<Page, Failure> {
     let request = ReadRequest { start: Start::Last(count), end: End::Now, ..request.clone() };
     page(client, &request, Direction::Older, None, count).await
 }
 
-/// Reads up to `count` records from the edge of the request's range, or from the cursor of an earlier page.
+/// Reads up to `count` records from the edge of the request's range, or from the cursor of an
+/// earlier page.
 pub async fn page(
     client: &Client,
     request: &ReadRequest,
@@ -129,7 +133,8 @@ const fn edge(range: &PartitionRange, direction: Direction) -> Offset {
     }
 }
 
-/// The partitions that may have records of the page. From a time, these are only the `count` whose first records are oldest.
+/// The partitions that may have records of the page. From a time, these are only the `count` whose
+/// first records are oldest.
 fn candidates(
     ranges: &[PartitionRange],
     direction: Direction,
@@ -164,7 +169,8 @@ struct Reading<'a> {
 }
 
 impl Reading<'_> {
-    /// Offers the records of the windows to the selection, in the place of earlier records of their partitions.
+    /// Offers the records of the windows to the selection, in the place of earlier records of their
+    /// partitions.
     async fn read(&mut self, windows: &[PartitionRange]) -> Result<(), Failure> {
         let ends: BTreeMap<_, _> =
             windows.iter().map(|it| (it.partition, it.offsets.end)).collect();
@@ -188,7 +194,8 @@ impl Reading<'_> {
             if ends.get(&partition) == Some(&next) {
                 self.selection.finish(partition);
             }
-            // A window that ends with a marker or an empty batch has no record at its last offset. Only the position shows its end.
+            // A window that ends with a marker or an empty batch has no record at its last offset.
+            // Only the position shows its end.
             if previous.replace(partition) != Some(partition) {
                 self.selection.finish_if(|other| {
                     other != partition

@@ -1,4 +1,5 @@
-//! Reads the path of a JSON field in the ways in which people write it for jq, `JSONPath` or a programming language.
+//! Reads the path of a JSON field in the ways in which people write it for jq, `JSONPath` or a
+//! programming language.
 
 const FORMS: &str =
     "write a path such as customer.id, items[0].sku, items[*].sku or [\"first name\"]";
@@ -50,7 +51,8 @@ fn take_name(path: &str) -> Result<(String, &str), &'static str> {
     }
 }
 
-/// The content of the quotes with which a text begins, and the rest of the text. Double quotes have the escapes of JSON.
+/// The content of the quotes with which a text begins, and the rest of the text. Double quotes have
+/// the escapes of JSON.
 pub(crate) fn quoted(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix('\'') {
         return rest.split_once('\'').map(|(content, rest)| (content.to_owned(), rest));

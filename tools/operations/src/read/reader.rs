@@ -36,14 +36,16 @@ enum Rest {
 }
 
 impl Reader {
-    /// The `metadata_age_max` for the client of a reader that follows a topic: the time within which it notices a new partition.
+    /// The `metadata_age_max` for the client of a reader that follows a topic: the time within
+    /// which it notices a new partition.
     pub const METADATA_AGE_MAX: Duration = Duration::from_secs(3);
 
     /// Checks the request, and starts to prefetch.
     pub async fn open(client: &Client, request: &ReadRequest) -> Result<Self, Failure> {
         request.check(client).await?;
         let ranges = if follows_from_earliest(request) {
-            // The ends only name the gaps here. A leader without a controller withholds them, but still serves its records.
+            // The ends only name the gaps here. A leader without a controller withholds them, but
+            // still serves its records.
             let ranges = timeout(ENDS_WAIT_MAX, request.ranges(client)).await;
             ranges.ok().and_then(Result::ok).unwrap_or_default()
         } else {
@@ -86,8 +88,9 @@ impl Reader {
         Ok(Self { backlog, memory, rest, gaps: newest.gaps })
     }
 
-    /// The requested offsets that could not be read when the reader was opened. A reader that follows the topic gets the
-    /// records behind an open transaction later. Damage is an error of [`Self::next`].
+    /// The requested offsets that could not be read when the reader was opened. A reader that
+    /// follows the topic gets the records behind an open transaction later. Damage is an error of
+    /// [`Self::next`].
     pub fn gaps(&self) -> &[Gap] {
         &self.gaps
     }
@@ -105,7 +108,8 @@ impl Reader {
         }
     }
 
-    /// The positions from which another reader returns the records that this reader has not returned yet.
+    /// The positions from which another reader returns the records that this reader has not
+    /// returned yet.
     pub fn positions(&self) -> Positions {
         let mut positions = match &self.rest {
             Rest::Consumer(consumer) => {

@@ -12,8 +12,8 @@ use thalweg_client::{
 use super::positions::Positions;
 use crate::{Failure, FailureKind, MemoryBudget, groups};
 
-/// If an offset that the log does not have is at least this large, the user probably meant a time: as seconds since 1970 it
-/// would be in 2001 or later.
+/// If an offset that the log does not have is at least this large, the user probably meant a time:
+/// as seconds since 1970 it would be in 2001 or later.
 const TIME_MIN: i64 = 1_000_000_000;
 
 /// The records to read.
@@ -44,7 +44,8 @@ pub enum Start {
     Last(usize),
     /// The committed offsets of a group, and `otherwise` in partitions without a committed offset.
     Group { name: String, otherwise: StartAt },
-    /// The positions of an earlier reader. Partitions that it did not know are read from their beginning.
+    /// The positions of an earlier reader. Partitions that it did not know are read from their
+    /// beginning.
     Resume(Positions),
 }
 
@@ -121,7 +122,8 @@ impl ReadRequest {
         let mut ranges = client.ranges(topic, &partitions, from, until, self.isolation).await?;
         for range in &mut ranges {
             let Some(&offset) = positions.get(&range.partition) else { continue };
-            // Open transactions do not lower the high watermark, and a new leader reports it only once it is known.
+            // Open transactions do not lower the high watermark, and a new leader reports it only
+            // once it is known.
             if offset > range.log.end && matches!(self.start, Start::Resume(_)) {
                 return Err(Failure::new(
                     FailureKind::Refused(ErrorCode::OffsetOutOfRange),
@@ -137,7 +139,8 @@ impl ReadRequest {
         Ok(ranges)
     }
 
-    /// The builder of a consumer with all options except its partitions, their starts and their ends.
+    /// The builder of a consumer with all options except its partitions, their starts and their
+    /// ends.
     pub fn builder(&self, client: &Client) -> ConsumerBuilder {
         let mut builder = client.consumer().isolation(self.isolation);
         if let Some(rack) = &self.rack {
@@ -171,7 +174,8 @@ impl ReadRequest {
     fn check_offsets(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
         let is_missing = |offset: &Offset| {
             !partitions.iter().any(|it| {
-                // A broker without a replica of the partition answers, but does not know the offsets.
+                // A broker without a replica of the partition answers, but does not know the
+                // offsets.
                 it.high_watermark == Offset::NONE
                     || (it.log_start..=it.high_watermark).contains(offset)
             })

@@ -19,7 +19,8 @@ pub enum Direction {
 }
 
 impl Direction {
-    /// The order of records of different partitions. The record with the highest rank is selected first.
+    /// The order of records of different partitions. The record with the highest rank is selected
+    /// first.
     const fn rank(self, record: &ConsumedRecord) -> (i64, i32) {
         let (time, partition) = (record.timestamp.get(), record.partition.get());
         match self {
@@ -29,7 +30,8 @@ impl Direction {
     }
 }
 
-/// The selected records so far. Records of the same partition keep their order, whatever their timestamps are.
+/// The selected records so far. Records of the same partition keep their order, whatever their
+/// timestamps are.
 #[derive(Debug, Default)]
 pub(super) struct Selection {
     direction: Direction,
@@ -37,9 +39,11 @@ pub(super) struct Selection {
     bytes_max: usize,
     /// The candidates of each partition that is still being read.
     unfinished: BTreeMap<PartitionIndex, VecDeque<ConsumedRecord>>,
-    /// The selected records of all other partitions together, so that memory does not grow with their number.
+    /// The selected records of all other partitions together, so that memory does not grow with
+    /// their number.
     merged: VecDeque<ConsumedRecord>,
-    /// The partitions that have lost a record, so that their further records cannot be selected either.
+    /// The partitions that have lost a record, so that their further records cannot be selected
+    /// either.
     displaced: BTreeSet<PartitionIndex>,
     bytes: usize,
     memory: Reservation,
@@ -135,7 +139,8 @@ impl Selection {
         self.finish_if(|_| true);
     }
 
-    /// Whether records beyond those that were added could be selected. All partitions must be finished.
+    /// Whether records beyond those that were added could be selected. All partitions must be
+    /// finished.
     pub(super) fn needs_more(&self, partition: PartitionIndex) -> bool {
         let has_lowest = self.merged.front().is_none_or(|it| it.partition == partition);
         let is_full = self.merged.len() >= self.count;

@@ -1,4 +1,5 @@
-//! The state of the store: each broker's view, the catalog, the sweep, and each topic's bytes and backlog.
+//! The state of the store: each broker's view, the catalog, the sweep, and each topic's bytes and
+//! backlog.
 
 use std::collections::BTreeMap;
 
@@ -199,7 +200,8 @@ impl StoreStatus {
         });
     }
 
-    /// Each error names an object of its own, and a store that is down fails them all. So one error stands for the others.
+    /// Each error names an object of its own, and a store that is down fails them all. So one error
+    /// stands for the others.
     fn judge_uploads(&mut self, remote: &RemoteStatus) {
         let failing = || remote.partitions.iter().filter(|it| it.problem.is_some());
         if let Some(problem) = failing().find_map(|it| it.problem.as_deref()) {

@@ -50,7 +50,8 @@ pub struct UncheckedPartition {
     pub partition: i32,
 }
 
-/// The work of one step. Progress counts offsets, because a new leader may not know the size of its objects yet.
+/// The work of one step. Progress counts offsets, because a new leader may not know the size of its
+/// objects yet.
 #[derive(Clone, Copy, Debug)]
 pub struct VerifyProgress {
     pub offsets: u64,
@@ -58,8 +59,9 @@ pub struct VerifyProgress {
     pub offsets_total: u64,
 }
 
-/// Checks the trailers of the objects that exist now, and with `records` all their bytes. Without a `topic`, checks all tiered
-/// topics that the user may describe. Fails if the store fails; damage is a result.
+/// Checks the trailers of the objects that exist now, and with `records` all their bytes. Without a
+/// `topic`, checks all tiered topics that the user may describe. Fails if the store fails; damage
+/// is a result.
 pub async fn verify(
     admin: &Admin,
     topic: Option<&str>,
@@ -170,7 +172,8 @@ async fn verify_partition(
     let (mut found, mut rest) = (Verification::default(), stored(tiers));
     while !rest.is_empty() {
         let step = admin.verify_remote(&tiers.topic, tiers.partition, rest.start, records).await?;
-        // A damaged list of objects ends a step without a next offset. The objects after its range may be intact.
+        // A damaged list of objects ends a step without a next offset. The objects after its range
+        // may be intact.
         let after_list = step.damaged.last().filter(|_| step.objects == 0).map(|it| it.offsets.end);
         let next = step.next.or(after_list).filter(|next| *next > rest.start);
         let next = next.map_or(rest.end, |next| next.min(rest.end));

@@ -45,7 +45,8 @@ pub struct NewSchema {
     pub subject: String,
     pub format: SchemaFormat,
     pub text: String,
-    /// By their names in the text. Without a number, the version is that of an earlier schema of the list, or else the latest.
+    /// By their names in the text. Without a number, the version is that of an earlier schema of
+    /// the list, or else the latest.
     pub references: Vec<(String, VersionName)>,
 }
 
@@ -77,7 +78,8 @@ pub fn reference(text: &str) -> Result<(String, VersionName), String> {
 /// The versions of the earlier schemas of a list, by their subjects.
 type Earlier<'a> = HashMap<&'a str, i32>;
 
-/// Registers the schemas in their order, and tells `on_added` of each. Only a new version needs the right to register.
+/// Registers the schemas in their order, and tells `on_added` of each. Only a new version needs the
+/// right to register.
 pub async fn add(
     registry: &Registry,
     schemas: &[NewSchema],
@@ -103,8 +105,8 @@ pub async fn add(
 
 /// Says for each schema whether its subject would take it, and registers nothing.
 ///
-/// A reference needs a registered version. So where an import has changed, the schemas that use it are checked with its latest
-/// version, and the verdict says so.
+/// A reference needs a registered version. So where an import has changed, the schemas that use it
+/// are checked with its latest version, and the verdict says so.
 pub async fn check(registry: &Registry, schemas: &[NewSchema]) -> Result<Vec<Verdict>, Failure> {
     let (mut earlier, mut verdicts) = (Earlier::new(), Vec::<Verdict>::new());
     for schema in schemas {
@@ -159,7 +161,8 @@ async fn ask(
     Ok((response.is_compatible, response.messages))
 }
 
-/// The schema with a number for each reference, or else the first reference whose subject does not exist.
+/// The schema with a number for each reference, or else the first reference whose subject does not
+/// exist.
 async fn resolve(
     registry: &Registry,
     schema: &NewSchema,

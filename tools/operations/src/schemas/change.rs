@@ -11,7 +11,8 @@ use thalweg_schemas::{Registry, RegistryError, VersionName, escaped};
 
 use crate::{Failure, Warned};
 
-/// The scope whose settings apply to all contexts. Without settings of its own, it shows those of the registry.
+/// The scope whose settings apply to all contexts. Without settings of its own, it shows those of
+/// the registry.
 pub(super) const GLOBAL: &str = ":.__GLOBAL:";
 
 const STRICT: &str = "STRICT";
@@ -86,7 +87,8 @@ pub struct SettingChanges {
 }
 
 impl SettingChanges {
-    /// The first own setting of a subject hides the inherited policies, and the removal of its last setting brings them back.
+    /// The first own setting of a subject hides the inherited policies, and the removal of its last
+    /// setting brings them back.
     fn side_effects(self, before: &Settings, after: &Settings) -> Vec<String> {
         let reason = "it is inherited only by a subject without any setting of its own";
         let mut warnings = Vec::new();
@@ -186,7 +188,8 @@ pub async fn settings(registry: &Registry, subject: Option<&str>) -> Result<Sett
     })
 }
 
-/// Returns the settings that apply afterwards. `force` allows the mode `IMPORT` where there are schemas.
+/// Returns the settings that apply afterwards. `force` allows the mode `IMPORT` where there are
+/// schemas.
 pub async fn set(
     registry: &Registry,
     subject: Option<&str>,
@@ -248,7 +251,8 @@ async fn remove(registry: &Registry, path: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Deletes a version, or without a number the whole subject. A permanent deletion includes the soft deletion.
+/// Deletes a version, or without a number the whole subject. A permanent deletion includes the soft
+/// deletion.
 pub async fn delete(
     registry: &Registry,
     name: &VersionName,

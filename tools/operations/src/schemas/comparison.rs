@@ -27,7 +27,8 @@ pub(super) fn targets(version: &Version) -> Vec<VersionName> {
     version.document.references().iter().map(listed).collect()
 }
 
-/// Whether the text is a compiled Protobuf file in Base64, as Apicurio returns it. The target stores its source text.
+/// Whether the text is a compiled Protobuf file in Base64, as Apicurio returns it. The target
+/// stores its source text.
 pub(super) fn is_descriptor(version: &Version) -> bool {
     let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
     version.document.format() == SchemaFormat::Protobuf

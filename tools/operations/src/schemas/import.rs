@@ -1,8 +1,10 @@
-//! Copies another registry into the cluster's, with its ids, versions, soft deletions, levels and modes.
+//! Copies another registry into the cluster's, with its ids, versions, soft deletions, levels and
+//! modes.
 //!
-//! Everything is read before anything is written. Each step looks at the target first, so an import can be repeated. A version
-//! that the target refuses is reported, and so are those that refer to it: the target may have another schema under that name.
-//! At the end, both registries are read again and compared.
+//! Everything is read before anything is written. Each step looks at the target first, so an import
+//! can be repeated. A version that the target refuses is reported, and so are those that refer to
+//! it: the target may have another schema under that name. At the end, both registries are read
+//! again and compared.
 //!
 //! Each text is stored as it is, even if it could not be registered here; only a compiled Protobuf
 //! file becomes text, which is not compared. The subjects and contexts that are written to have no
@@ -52,7 +54,8 @@ pub struct Import {
     source: Snapshot,
     /// The ids that the target has, each with the prefix of its context.
     ids: BTreeSet<(String, u32)>,
-    /// The versions that the target may spell differently: descriptors, and schemas that it has found equal to that of their id.
+    /// The versions that the target may spell differently: descriptors, and schemas that it has
+    /// found equal to that of their id.
     respelled: BTreeSet<VersionName>,
     /// The versions that have a conflict in the report.
     reported: BTreeSet<VersionName>,
@@ -70,7 +73,8 @@ impl Import {
         Ok(Self { source, report, ..Self::default() })
     }
 
-    /// Tells `progress` how many versions are done, and how many there are. [`Self::finish`] must follow, also after a failure.
+    /// Tells `progress` how many versions are done, and how many there are. [`Self::finish`] must
+    /// follow, also after a failure.
     pub async fn write(
         &mut self,
         target: &Registry,
@@ -119,7 +123,8 @@ impl Import {
         Ok(())
     }
 
-    /// Compares the target with the present state of the source. `progress` is that of [`Self::read`].
+    /// Compares the target with the present state of the source. `progress` is that of
+    /// [`Self::read`].
     pub async fn verify(
         mut self,
         source: &Registry,
@@ -226,7 +231,8 @@ impl Import {
         let known: Config = target.find(&path).await?.unwrap_or_default();
         config
             .retain(|key, value| !value.is_null() && *value != "" && known.get(key) != Some(value));
-        // One request for each setting, so that a setting which the target lacks does not take the others with it.
+        // One request for each setting, so that a setting which the target lacks does not take the
+        // others with it.
         for (key, value) in config {
             if let Some(scope) = scope {
                 self.target_modes.lift(target, scope).await?;

@@ -28,7 +28,8 @@ pub(super) async fn get<T: DeserializeOwned>(
     registry.get(path).await
 }
 
-/// `None` if the registry has no such item, or lacks the route. Registries differ in their status for that.
+/// `None` if the registry has no such item, or lacks the route. Registries differ in their status
+/// for that.
 pub(super) fn offered<T>(result: Result<T, RegistryError>) -> Result<Option<T>, RegistryError> {
     match result {
         Err(RegistryError::Refused { status: 400 | 404 | 405 | 501, .. }) => Ok(None),
@@ -52,7 +53,8 @@ pub(super) async fn all<T: DeserializeOwned + Ord>(
     Ok(items)
 }
 
-/// The versions of the subjects with this prefix. No alias or other context stands in for a subject in this list.
+/// The versions of the subjects with this prefix. No alias or other context stands in for a subject
+/// in this list.
 pub(super) async fn versions(
     registry: &Registry,
     prefix: &str,

@@ -13,13 +13,14 @@ use crate::{Failure, FailureKind};
 pub(super) struct TargetModes {
     /// The former mode of the whole registry, once the import may have changed it.
     of_registry: Option<String>,
-    /// The contexts and subjects that the import has written to, each with the own mode that it is to get back.
+    /// The contexts and subjects that the import has written to, each with the own mode that it is
+    /// to get back.
     lifted: BTreeMap<String, Option<String>>,
 }
 
 impl TargetModes {
-    /// Makes the mode `IMPORT` apply to a subject. As the mode of the whole registry, it also keeps producers from taking an
-    /// id that is still to be copied.
+    /// Makes the mode `IMPORT` apply to a subject. As the mode of the whole registry, it also keeps
+    /// producers from taking an id that is still to be copied.
     pub(super) async fn allow_import(
         &mut self,
         target: &Registry,
@@ -37,8 +38,8 @@ impl TargetModes {
         self.lift(target, subject).await
     }
 
-    /// Removes the own modes of a scope and of its context, which would override the mode of the registry. An earlier import
-    /// may have copied them.
+    /// Removes the own modes of a scope and of its context, which would override the mode of the
+    /// registry. An earlier import may have copied them.
     pub(super) async fn lift(&mut self, target: &Registry, scope: &str) -> Result<(), Failure> {
         for scope in [split_context(scope).0, scope] {
             if scope.is_empty() || scope == GLOBAL || self.lifted.contains_key(scope) {

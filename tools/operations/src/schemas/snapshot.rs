@@ -1,6 +1,7 @@
 //! Reads everything that an import copies.
 //!
-//! The versions of a source come from two lists, its subjects and its schemas, because either may be incomplete.
+//! The versions of a source come from two lists, its subjects and its schemas, because either may
+//! be incomplete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,7 +116,8 @@ impl Snapshot {
             config => config?.unwrap_or_default(),
         };
         let of_registry = own_config(source, None).await?.unwrap_or_default();
-        // The copy of an inherited level would hide a later level of the registry from the contexts.
+        // The copy of an inherited level would hide a later level of the registry from the
+        // contexts.
         if global.get(LEVEL) == of_registry.get(LEVEL) {
             global.remove(LEVEL);
         }
@@ -166,7 +168,8 @@ impl Snapshot {
         self.configs.extend(config.map(|config| (Some(scope.to_owned()), config)));
     }
 
-    /// Some registries show the default or an override as the mode of each subject. Here it would override a later mode of the registry.
+    /// Some registries show the default or an override as the mode of each subject. Here it would
+    /// override a later mode of the registry.
     fn add_mode(&mut self, scope: &str, mode: Option<String>) {
         let inherited = self.modes.get(split_context(scope).0).or(self.registry_mode.as_ref());
         let mode = mode.filter(|mode| {
@@ -240,7 +243,8 @@ async fn own_config(
     offered(get(source, &setting_path("config", scope)).await)
 }
 
-/// Here a context inherits the level of the registry. If it does not at the source, its level becomes its own.
+/// Here a context inherits the level of the registry. If it does not at the source, its level
+/// becomes its own.
 async fn context_config(
     source: &Registry,
     context: &str,

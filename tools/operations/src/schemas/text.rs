@@ -13,7 +13,8 @@ const DIFFERENCE_MAX: Duration = Duration::from_millis(100);
 /// Deeper levels get no further indent, which bounds the size of the text.
 const INDENT_LEVELS_MAX: usize = 16;
 
-/// Spreads a line of JSON over indented lines, and keeps its order and its digits. Other texts keep their lines.
+/// Spreads a line of JSON over indented lines, and keeps its order and its digits. Other texts keep
+/// their lines.
 pub fn readable(format: SchemaFormat, text: &str) -> String {
     let text = text.trim();
     if format == SchemaFormat::Protobuf || text.contains('\n') {

@@ -19,7 +19,8 @@ enum Kind {
     Other(&'static str),
 }
 
-/// The first bytes of files that are not plain text, of which the longest match counts. A byte-order mark is removed.
+/// The first bytes of files that are not plain text, of which the longest match counts. A
+/// byte-order mark is removed.
 const BEGINNINGS: &[(&[u8], Kind)] = &[
     (b"\xEF\xBB\xBF", Kind::Plain),
     (b"\xFF\xFE", Kind::Utf16(ByteOrder::Little)),
@@ -53,10 +54,12 @@ const BEGINNINGS: &[(&[u8], Kind)] = &[
 /// The size of the first read.
 const HEAD_BYTES: usize = 4096;
 
-/// The number of bytes that identify UTF-16 without a byte-order mark: ASCII letters, each with a zero byte.
+/// The number of bytes that identify UTF-16 without a byte-order mark: ASCII letters, each with a
+/// zero byte.
 const UNMARKED_BYTES: usize = 4;
 
-/// The text of a file in UTF-8, without its byte-order mark. Invalid UTF-8 passes through unchanged.
+/// The text of a file in UTF-8, without its byte-order mark. Invalid UTF-8 passes through
+/// unchanged.
 ///
 /// Reads only as far as necessary, so that text typed on a terminal arrives at once.
 pub fn decoded(mut source: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
@@ -88,7 +91,8 @@ pub fn decoded(mut source: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Se
     }
 }
 
-/// Like [`decoded`], for bytes in memory. Compressed text is refused, because its size has no bound.
+/// Like [`decoded`], for bytes in memory. Compressed text is refused, because its size has no
+/// bound.
 pub fn decoded_bytes(bytes: &Bytes) -> io::Result<Bytes> {
     let (mark, kind) = kind_of(bytes.get(..HEAD_BYTES).unwrap_or(bytes));
     let rest = bytes.slice(mark.len()..);
@@ -114,8 +118,8 @@ fn may_go_on(head: &[u8]) -> bool {
         || (head.len() < UNMARKED_BYTES && head.contains(&0))
 }
 
-/// The advice for UTF-16 without a mark in other than Latin letters. It is not converted: a program might publish such
-/// bytes on purpose.
+/// The advice for UTF-16 without a mark in other than Latin letters. It is not converted: a program
+/// might publish such bytes on purpose.
 const fn unmarked(order: ByteOrder) -> &'static str {
     match order {
         ByteOrder::Little => {

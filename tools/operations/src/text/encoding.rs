@@ -31,8 +31,8 @@ pub fn is_odd(bytes: &[u8]) -> bool {
     bytes.contains(&0) || std::str::from_utf8(bytes).is_err()
 }
 
-/// Windows-1252 has single accented letters and typographic signs between ASCII ones. Other alphabets give long runs of
-/// such bytes.
+/// Windows-1252 has single accented letters and typographic signs between ASCII ones. Other
+/// alphabets give long runs of such bytes.
 fn looks_like_windows_1252(line: &[u8]) -> bool {
     let is_undefined = |byte: &u8| matches!(byte, 0x81 | 0x8D | 0x8F | 0x90 | 0x9D);
     let mut runs = line.split(u8::is_ascii);
@@ -104,7 +104,8 @@ impl Characters {
         Some(found)
     }
 
-    /// Whether other bytes would hardly give these characters. Pairs of ASCII letters are ideographs, too.
+    /// Whether other bytes would hardly give these characters. Pairs of ASCII letters are
+    /// ideographs, too.
     fn are_text(&self, is_utf8: bool) -> bool {
         let (most, fewest) =
             (self.ideographs.max(self.syllables), self.ideographs.min(self.syllables));

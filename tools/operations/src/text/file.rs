@@ -19,7 +19,8 @@ pub fn read_file(path: &Path) -> Result<String, Failure> {
     read_with(path, |bytes| bytes)
 }
 
-/// Like [`read_file`], but takes lines that are not UTF-8 for Latin-1, the encoding of Java's properties.
+/// Like [`read_file`], but takes lines that are not UTF-8 for Latin-1, the encoding of Java's
+/// properties.
 pub fn read_properties(path: &Path) -> Result<String, Failure> {
     let convert = |line: &[u8]| {
         if is_odd(line) && !is_binary(line) {

@@ -1,6 +1,8 @@
-//! Reads text files as people save them: with a byte-order mark, in UTF-16, compressed, or with other line ends.
+//! Reads text files as people save them: with a byte-order mark, in UTF-16, compressed, or with
+//! other line ends.
 //!
-//! Owns the conversion from bytes to text, lines and rows of CSV. For a file that is not text, the error names the cause.
+//! Owns the conversion from bytes to text, lines and rows of CSV. For a file that is not text, the
+//! error names the cause.
 
 mod decode;
 mod encoding;

@@ -1,7 +1,7 @@
 //! Splits CSV into rows and cells.
 //!
-//! The parser of `csv-core` accepts any input. This module finds the separator, counts lines, and refuses wrong quotation
-//! marks, which would merge rows or end a row early.
+//! The parser of `csv-core` accepts any input. This module finds the separator, counts lines, and
+//! refuses wrong quotation marks, which would merge rows or end a row early.
 //!
 //! Without an option, the separator is that of Excel's line `sep=;`, or the candidate that gives
 //! the first two rows the same number of cells. A quoted cell may contain separators, line breaks
@@ -240,7 +240,8 @@ fn read_line(input: &mut impl BufRead, has_cells: bool) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
-/// Appends the next line that is not empty, and any empty lines before it, to `read`. Returns that line.
+/// Appends the next line that is not empty, and any empty lines before it, to `read`. Returns that
+/// line.
 fn read_ahead(input: &mut impl BufRead, read: &mut Vec<u8>) -> io::Result<Vec<u8>> {
     loop {
         let line = read_line(input, true)?;

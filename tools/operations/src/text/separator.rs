@@ -11,7 +11,8 @@ pub(super) struct Guess {
     pub(super) rival: Option<u8>,
 }
 
-/// The separators in the first row, each with its number of cells. The most likely separator comes first.
+/// The separators in the first row, each with its number of cells. The most likely separator comes
+/// first.
 pub(super) struct Candidates(Vec<(u8, usize)>);
 
 impl Candidates {

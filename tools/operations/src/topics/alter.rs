@@ -22,7 +22,8 @@ use crate::values::printable;
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TopicChange {
-    /// The new number of partitions. It can only grow, and many keys then belong to other partitions.
+    /// The new number of partitions. It can only grow, and many keys then belong to other
+    /// partitions.
     #[schemars(range(min = 1))]
     pub partitions: Option<i32>,
     /// The new number of replicas of each partition. With `auto`, it grows with the cluster.

@@ -41,8 +41,9 @@ pub fn before(text: &str) -> Result<Offset, String> {
     }
 }
 
-/// The new start of one partition, or of each partition: its end if it is shorter than `before`. An offset that no partition
-/// has is a mistake, which must not delete everything. `Offset::NONE`, for the ends, stays as it is.
+/// The new start of one partition, or of each partition: its end if it is shorter than `before`. An
+/// offset that no partition has is a mistake, which must not delete everything. `Offset::NONE`, for
+/// the ends, stays as it is.
 pub async fn plan_deletion(
     admin: &Admin,
     topic: &str,

@@ -48,7 +48,8 @@ pub struct PartitionDescription {
     pub local_start: Option<i64>,
     /// Of a tiered topic: the store has the records below this offset.
     pub remote_end: Option<i64>,
-    /// Of a tiered topic: the catalog lists the records below this offset, so the disks may delete them.
+    /// Of a tiered topic: the catalog lists the records below this offset, so the disks may delete
+    /// them.
     pub saved_end: Option<i64>,
     /// Of a tiered topic: the size of its records in the store.
     pub remote_bytes: Option<u64>,

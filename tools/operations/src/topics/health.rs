@@ -4,7 +4,8 @@ use thalweg_client::{Admin, BrokerId, DescribedPartition, DescribedTopic, Partit
 
 use crate::values;
 
-/// The replicas that are far behind, if a partition has records that wait for one. Empty if no leader responds.
+/// The replicas that are far behind, if a partition has records that wait for one. Empty if no
+/// leader responds.
 pub async fn lagging(admin: &Admin, topic: &DescribedTopic) -> Vec<(PartitionIndex, BrokerId)> {
     let waits = |it: &DescribedPartition| it.isr.len() > 1 && it.high_watermark < it.log_end;
     if !topic.partitions.iter().any(waits) {
@@ -25,7 +26,8 @@ fn settled(partition: &DescribedPartition) -> &[BrokerId] {
     partition.moving.as_ref().map_or(&partition.replicas, |moving| &moving.from)
 }
 
-/// The replicas that make a partition under-replicated. A replica that a move adds is expected to be behind.
+/// The replicas that make a partition under-replicated. A replica that a move adds is expected to
+/// be behind.
 pub fn out_of_sync(partition: &DescribedPartition) -> impl Iterator<Item = &BrokerId> {
     settled(partition).iter().filter(|id| !partition.isr.contains(id))
 }

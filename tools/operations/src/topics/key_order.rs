@@ -1,6 +1,8 @@
-//! Says what further partitions do to the order of a key's records, so that people can be asked first.
+//! Says what further partitions do to the order of a key's records, so that people can be asked
+//! first.
 //!
-//! A queue keeps a key in order only within a partition. So a new job of a key that has moved can overtake the key's backlog.
+//! A queue keeps a key in order only within a partition. So a new job of a key that has moved can
+//! overtake the key's backlog.
 
 use std::time::Duration;
 
@@ -22,8 +24,8 @@ pub fn moved_keys_note(topic: &str) -> String {
     )
 }
 
-/// A warning for each ordered queue that has a backlog in one of these topics, among the queues whose settings the user may
-/// see. If the brokers do not tell, the only warning says so.
+/// A warning for each ordered queue that has a backlog in one of these topics, among the queues
+/// whose settings the user may see. If the brokers do not tell, the only warning says so.
 pub async fn overtaking_warnings(admin: &Admin, topics: &[String]) -> Vec<String> {
     let reason = match timeout(LOOKUP_MAX, find(admin, topics)).await {
         Ok(Ok(warnings)) => return warnings,

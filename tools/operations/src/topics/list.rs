@@ -29,7 +29,8 @@ pub struct ListedTopic {
     pub mirror: bool,
 }
 
-/// The JSON fields for a topic's name and id: those that all commands share, and those that were released first.
+/// The JSON fields for a topic's name and id: those that all commands share, and those that were
+/// released first.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct TopicNames {
     pub topic: String,

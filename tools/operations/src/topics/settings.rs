@@ -1,4 +1,5 @@
-//! The settings of topics: their form in requests, and warnings about values that are probably not meant.
+//! The settings of topics: their form in requests, and warnings about values that are probably not
+//! meant.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +46,8 @@ pub(super) fn check_counts(partitions: Option<i32>, replicas: Option<i16>) -> Re
     Ok(())
 }
 
-/// A warning for each setting in milliseconds whose value looks like seconds. The broker must accept it, as Kafka does.
+/// A warning for each setting in milliseconds whose value looks like seconds. The broker must
+/// accept it, as Kafka does.
 pub fn seconds_warnings<'a>(
     configs: impl IntoIterator<Item = (&'a String, &'a String)>,
 ) -> Vec<String> {

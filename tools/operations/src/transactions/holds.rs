@@ -22,7 +22,8 @@ pub struct Holds {
 }
 
 impl Holds {
-    /// Asks the leaders, and the coordinators only if a transaction is open. Returns the findings so far at the deadline.
+    /// Asks the leaders, and the coordinators only if a transaction is open. Returns the findings
+    /// so far at the deadline.
     pub async fn find(admin: &Admin, groups: &[DescribedGroup], deadline: Duration) -> Self {
         let mut holds = Self::default();
         let ask = Box::pin(async {
@@ -40,7 +41,8 @@ impl Holds {
         self.ends.get(&(topic, index))
     }
 
-    /// The oldest transaction in the partition; `None` if the user may not describe it, or no coordinator knows it.
+    /// The oldest transaction in the partition; `None` if the user may not describe it, or no
+    /// coordinator knows it.
     pub(crate) fn transaction(&self, topic: &str, partition: i32) -> Option<&ShownTransaction> {
         self.transactions.iter().find(|transaction| {
             transaction.partitions.iter().any(|it| it.topic == topic && it.partition == partition)

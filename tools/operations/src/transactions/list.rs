@@ -11,8 +11,8 @@ use crate::results::Listing;
 /// The number of transactions that are described at a time.
 const DESCRIBED_AT_ONCE: usize = 16;
 
-/// The open transactions, the oldest first; with `all` also the ids without a transaction. With a `topic`, only the
-/// transactions that write to that topic.
+/// The open transactions, the oldest first; with `all` also the ids without a transaction. With a
+/// `topic`, only the transactions that write to that topic.
 pub async fn list(
     admin: &Admin,
     all: bool,

@@ -22,7 +22,8 @@ fn round_values(factors: &[f64]) -> impl Iterator<Item = f64> {
 impl Axis {
     const FACTORS: &[f64] = &[1.0, 2.0, 5.0];
 
-    /// The shortest axis with a round value below and above all values; `None` without values. Values below 1 count as 1.
+    /// The shortest axis with a round value below and above all values; `None` without values.
+    /// Values below 1 count as 1.
     pub(super) fn around(values: &[f64], ends: (f64, f64)) -> Option<Self> {
         let least = values.iter().copied().reduce(f64::min)?;
         let most = values.iter().copied().fold(1.0, f64::max);

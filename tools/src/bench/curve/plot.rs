@@ -1,6 +1,7 @@
 //! Draws curves as an SVG file.
 //!
-//! The picture has a background of its own, so that it is readable even if a page and the browser differ in their theme.
+//! The picture has a background of its own, so that it is readable even if a page and the browser
+//! differ in their theme.
 
 use std::fmt::{self, Write as _};
 use std::path::Path;
@@ -38,7 +39,8 @@ pub(in crate::bench) struct Plot<'a> {
     pub(in crate::bench) limit_us: Option<f64>,
 }
 
-/// Finds a wrong path before minutes of measuring, and keeps a plot from replacing a file of results.
+/// Finds a wrong path before minutes of measuring, and keeps a plot from replacing a file of
+/// results.
 pub(in crate::bench) fn check_target(path: &Path) -> Result<(), Failure> {
     let shown = path.display();
     if !path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("svg")) {
@@ -197,7 +199,8 @@ impl Drawing<'_> {
     }
 }
 
-/// Text from a user and the number of its characters to show; displays as the content of an XML element.
+/// Text from a user and the number of its characters to show; displays as the content of an XML
+/// element.
 struct Text<'a>(&'a str, usize);
 
 impl fmt::Display for Text<'_> {

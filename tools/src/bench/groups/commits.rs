@@ -1,4 +1,5 @@
-//! Rate and latency of commits: groups of one member each, which commits one offset and waits for the response.
+//! Rate and latency of commits: groups of one member each, which commits one offset and waits for
+//! the response.
 
 use std::path::Path;
 use std::time::Duration;

@@ -72,7 +72,8 @@ async fn join(broker: &GroupBroker, members: usize) -> Result<f64, Failure> {
         builders.push(builder.on_group_event(move |event| owned.apply(member, event)));
     }
     let admin = broker.client()?.admin();
-    // Connects the admin client before the measurement starts. The members' own connections are part of it.
+    // Connects the admin client before the measurement starts. The members' own connections are
+    // part of it.
     admin.describe_topic(&name).await?;
     let started = Started::now();
     let reading = try_join_all(builders.into_iter().map(|builder| async {

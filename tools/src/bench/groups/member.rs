@@ -20,7 +20,8 @@ pub(super) fn builder(
     Ok(consumer.fetch_wait_max(FETCH_WAIT))
 }
 
-/// Joins `members` to each of `groups` groups, and waits until each owns its share of the topic's `partitions`.
+/// Joins `members` to each of `groups` groups, and waits until each owns its share of the topic's
+/// `partitions`.
 pub(super) async fn stable(
     broker: &GroupBroker,
     topic: &str,

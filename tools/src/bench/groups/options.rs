@@ -16,7 +16,8 @@ pub(crate) struct GroupsArgs {
     #[arg(long, value_name = "COUNT", default_value = "100", value_parser = clap::value_parser!(u16).range(1..=1_000))]
     pub(super) groups: u16,
 
-    /// Number of members that send heartbeats, over all groups; also the size of the largest group that is formed
+    /// Number of members that send heartbeats, over all groups; also the size of the largest group
+    /// that is formed
     #[arg(long, value_name = "COUNT", default_value = "1000", value_parser = clap::value_parser!(u16).range(1..=2_000))]
     pub(super) members: u16,
 

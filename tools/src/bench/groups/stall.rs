@@ -1,7 +1,8 @@
 //! Gaps in reading a partition that keeps its owner while other members join and leave.
 //!
-//! Each partition gets records at a steady rate. A gap is the time between two consecutive records of a partition at one
-//! member, if it owned the partition throughout. The control is the same group without joins and leaves.
+//! Each partition gets records at a steady rate. A gap is the time between two consecutive records
+//! of a partition at one member, if it owned the partition throughout. The control is the same
+//! group without joins and leaves.
 
 use std::collections::HashMap;
 use std::path::Path;

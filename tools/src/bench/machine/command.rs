@@ -28,7 +28,8 @@ const MIB: usize = 1024 * 1024;
 /// The maximum number of bytes that each loop writes or sends.
 const LOOP_BYTES: u64 = 2 << 30;
 
-/// Pauses are rare, so they are measured for this many times the duration of the other measurements.
+/// Pauses are rare, so they are measured for this many times the duration of the other
+/// measurements.
 const PAUSES_TIMES: u32 = 2;
 
 #[derive(Debug, Args)]

@@ -32,10 +32,12 @@ const STREAM_BYTES_MIN: u64 = 1024 * 1024 * 1024;
 /// The largest group that is synced.
 const GROUP_BYTES_MAX: f64 = 64.0 * 1024.0 * 1024.0;
 
-/// The bare loop deletes its oldest files beyond this size, so that it writes to the same memory again.
+/// The bare loop deletes its oldest files beyond this size, so that it writes to the same memory
+/// again.
 const KEPT_BYTES: u64 = 4 * 1024 * 1024 * 1024;
 
-/// Pauses are measured for as long as the run took, within these bounds, so that rare pauses appear in both or in neither.
+/// Pauses are measured for as long as the run took, within these bounds, so that rare pauses appear
+/// in both or in neither.
 const PAUSES_TIME_MIN: Duration = Duration::from_secs(2);
 const PAUSES_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -92,7 +94,8 @@ impl Kind {
         match plan.workload {
             Workload::EndToEnd => Some(Self::Echo { is_synced }),
             Workload::Produce if plan.one_at_a_time => Some(Self::Echo { is_synced }),
-            // With a rate, the throughput is fixed. With readers, it is unknown which share of the machine the writers get.
+            // With a rate, the throughput is fixed. With readers, it is unknown which share of the
+            // machine the writers get.
             Workload::Produce if plan.rate.is_some() => None,
             Workload::Mixed => None,
             Workload::Produce if is_synced => {
@@ -116,8 +119,8 @@ fn group_bytes(bytes: f64) -> usize {
 impl FinishedRun {
     /// Measures all controls of the run, and deletes `run_files`.
     ///
-    /// The host of a virtual machine reclaims memory that the guest does not use. While the files of the run still occupy
-    /// their memory, the bare loop gets new memory, as the run did.
+    /// The host of a virtual machine reclaims memory that the guest does not use. While the files
+    /// of the run still occupy their memory, the bare loop gets new memory, as the run did.
     pub(crate) fn measure(&self, folder: &Path, run_files: &Path) -> io::Result<Controls> {
         let pauses = self
             .plan

@@ -18,7 +18,8 @@ const WRITE_BYTES: usize = 64 * 1024;
 
 /// Writes and deletes files, so that the next files get memory that was just used.
 ///
-/// The host of a virtual machine reclaims unused memory. The first write to a reclaimed page is many times slower than usual.
+/// The host of a virtual machine reclaims unused memory. The first write to a reclaimed page is
+/// many times slower than usual.
 pub(crate) fn touch_memory(folder: &Path, bytes: u64) -> io::Result<()> {
     let bytes = bytes.min(TOUCHED_BYTES_MAX);
     // Do not fill up a disk that has little space left.
@@ -55,7 +56,8 @@ pub(super) fn page_cache(
     Ok((written, started.elapsed()))
 }
 
-/// Writes groups of `group_bytes` and syncs each before the next; returns the written bytes and the time.
+/// Writes groups of `group_bytes` and syncs each before the next; returns the written bytes and the
+/// time.
 pub(super) fn synced(
     folder: &Path,
     group_bytes: usize,

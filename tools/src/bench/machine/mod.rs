@@ -1,7 +1,8 @@
 //! Controls: measurements of this machine without a broker, for comparison with those of a broker.
 //!
-//! Owns small loops that do the minimum of work: they copy memory, write and sync files, stream and echo over loopback, and
-//! send batches to a file. Uses no broker, and only the batch encoder of the client library.
+//! Owns small loops that do the minimum of work: they copy memory, write and sync files, stream and
+//! echo over loopback, and send batches to a file. Uses no broker, and only the batch encoder of
+//! the client library.
 
 mod bare_loop;
 pub(crate) mod command;

@@ -1,7 +1,8 @@
 //! How long requests have to wait for a CPU core, independently of the broker.
 //!
-//! The host of a virtual machine and kernel threads can take a core away for milliseconds. To detect that, one busy thread on
-//! each core reads the clock continuously. Between two distant readings the core could not serve any request.
+//! The host of a virtual machine and kernel threads can take a core away for milliseconds. To
+//! detect that, one busy thread on each core reads the clock continuously. Between two distant
+//! readings the core could not serve any request.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -18,8 +19,8 @@ use crate::system;
 /// Shorter gaps are interrupts or first accesses to a page, which occur in a broker, too.
 const GAP_MIN: Duration = Duration::from_micros(100);
 
-/// In a gap of at least this length another thread may have run. Reading how long this thread has waited takes less time, so
-/// it causes no such gap itself.
+/// In a gap of at least this length another thread may have run. Reading how long this thread has
+/// waited takes less time, so it causes no such gap itself.
 const PREEMPTED_MIN: Duration = Duration::from_micros(20);
 
 /// Requests are counted as if one arrived on each core at this interval.
@@ -31,8 +32,8 @@ const ARRIVAL_INTERVAL: Duration = Duration::from_micros(10);
 pub(crate) struct Pauses {
     #[serde(flatten)]
     pub(crate) all: Waits,
-    /// The same without the time in which other threads ran, so only what the host and interrupts caused. `None` if the
-    /// kernel does not count how long threads wait for a core.
+    /// The same without the time in which other threads ran, so only what the host and interrupts
+    /// caused. `None` if the kernel does not count how long threads wait for a core.
     pub(crate) host: Option<Waits>,
     /// How long each core was watched.
     pub(crate) seconds: f64,
@@ -88,7 +89,8 @@ impl Pauses {
 }
 
 impl Waits {
-    /// A request that arrives in a gap waits for the rest of the gap; all other requests do not wait.
+    /// A request that arrives in a gap waits for the rest of the gap; all other requests do not
+    /// wait.
     fn of(gaps: impl IntoIterator<Item = Duration>, watched: Duration) -> Self {
         let (mut waits, mut lost) = (Latencies::new(), Duration::ZERO);
         for gap in gaps.into_iter().filter(|gap| *gap >= GAP_MIN) {
@@ -116,7 +118,8 @@ fn watch(core: usize, time: Duration) -> io::Result<Vec<Gap>> {
     let mut gaps = Vec::new();
     let started = Started::now();
     let mut last = Duration::ZERO;
-    // No `spin_loop` hint: the hypervisor would mistake the loop for a contended lock and give the core to other guests.
+    // No `spin_loop` hint: the hypervisor would mistake the loop for a contended lock and give the
+    // core to other guests.
     while last < time {
         let now = started.elapsed();
         let length = now.saturating_sub(last);
@@ -138,8 +141,8 @@ fn waited_for_core(statistics: Option<&File>) -> Option<Duration> {
     parse_waited(str::from_utf8(text.get(..read)?).ok()?)
 }
 
-/// The second of three numbers: nanoseconds that the thread ran, nanoseconds that it waited, and how often it was scheduled.
-/// All are zero if the kernel does not count them.
+/// The second of three numbers: nanoseconds that the thread ran, nanoseconds that it waited, and
+/// how often it was scheduled. All are zero if the kernel does not count them.
 fn parse_waited(schedstat: &str) -> Option<Duration> {
     let mut numbers = schedstat.split_whitespace().map(str::parse::<u64>);
     let (waited, scheduled) = (numbers.nth(1)?.ok()?, numbers.next()?.ok()?);
@@ -170,7 +173,8 @@ mod tests {
         let waits = Waits::of([Duration::from_millis(30)], second);
         check(waits.share * 1e6, 30_000.0);
         check(waits.max, 30_000.0);
-        // A hundredth of the requests arrive in the first 10 ms of the gap and wait longer than 20 ms.
+        // A hundredth of the requests arrive in the first 10 ms of the gap and wait longer than 20
+        // ms.
         check(waits.p99, 20_000.0);
         check(waits.p999, 29_000.0);
         check(waits.p50, 0.0);

@@ -12,7 +12,8 @@ use super::super::number::wide;
 /// The size of a write, and the largest read.
 const CHUNK_BYTES: usize = 1024 * 1024;
 
-/// Streams `bytes` over each connection for at most `time_max`; returns the received bytes and the time.
+/// Streams `bytes` over each connection for at most `time_max`; returns the received bytes and the
+/// time.
 pub(super) fn stream(
     connections: u64,
     bytes: u64,

@@ -1,4 +1,5 @@
-//! The rate at which many concurrent jobs finish a backlog: with even keys, beside a stuck key, and with skewed keys.
+//! The rate at which many concurrent jobs finish a backlog: with even keys, beside a stuck key, and
+//! with skewed keys.
 
 use std::collections::VecDeque;
 use std::iter::repeat_with;
@@ -15,7 +16,8 @@ use super::super::latency::Latencies;
 use super::super::number::{float, length, rate, share};
 use super::site::{Site, identify, next};
 
-/// One of this many records fails at its first attempt. A prime, so that the failures spread over the keys.
+/// One of this many records fails at its first attempt. A prime, so that the failures spread over
+/// the keys.
 const FAILING_ONE_IN: u64 = 101;
 
 const STUCK_KEY: u32 = u32::MAX;
@@ -139,8 +141,8 @@ async fn keep_committing(site: &Site<'_>, group: &str, latencies: &mut Latencies
     }
 }
 
-/// Works until `records_max` records are accepted or `time_max` has passed, and returns their number and the time. Checks the
-/// order of the keys below `ordered_keys`.
+/// Works until `records_max` records are accepted or `time_max` has passed, and returns their
+/// number and the time. Checks the order of the keys below `ordered_keys`.
 async fn drain(
     site: &Site<'_>,
     ordered_keys: Option<u32>,

@@ -53,7 +53,8 @@ pub(crate) struct QueueArgs {
     #[arg(long, value_name = "COUNT", default_value = "60000000", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) zipf_records: u64,
 
-    /// Bytes of a value of the stuck key and of zipf, so that these backlogs fit on a disk; at least 8
+    /// Bytes of a value of the stuck key and of zipf, so that these backlogs fit on a disk; at
+    /// least 8
     #[arg(long, value_name = "SIZE", default_value = "16", value_parser = values::bytes)]
     pub(super) small_record_size: usize,
 
@@ -68,13 +69,15 @@ pub(crate) struct QueueArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Measurement {
-    /// A record of one key, and the time from a producer to an idle worker, beside single synced writes
+    /// A record of one key, and the time from a producer to an idle worker, beside single synced
+    /// writes
     Latency,
     /// A backlog of many keys of which 1 % fail once, with and without key order
     Keys,
     /// The same backlog in key order, behind the records of a key that is stuck
     StuckKey,
-    /// 1,000 keys by Zipf's law: rescanned bytes, and the commits of another group in the same shard
+    /// 1,000 keys by Zipf's law: rescanned bytes, and the commits of another group in the same
+    /// shard
     Zipf,
     /// A backlog without order or failures, for several workers with their own connections
     Workers,

@@ -1,4 +1,5 @@
-//! The rate at which several workers accept a backlog without key order. `benches/peers.sh` compares it with other brokers.
+//! The rate at which several workers accept a backlog without key order. `benches/peers.sh`
+//! compares it with other brokers.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,7 +25,8 @@ struct Backlog {
     end: CancellationToken,
 }
 
-/// The workers join before the backlog is written, so the locks of their first jobs are not measured.
+/// The workers join before the backlog is written, so the locks of their first jobs are not
+/// measured.
 pub(super) async fn measure(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     let (args, jobs) = (site.args, usize::from(site.args.jobs));
     let workers = try_join_all((0..args.workers).map(|_| site.worker(jobs))).await?;

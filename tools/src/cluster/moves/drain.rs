@@ -1,4 +1,5 @@
-//! `thalweg cluster drain`: moves all replicas away from a broker, so that it can be removed without giving up a copy.
+//! `thalweg cluster drain`: moves all replicas away from a broker, so that it can be removed
+//! without giving up a copy.
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;

@@ -1,7 +1,8 @@
-//! `thalweg cluster move`, `moves`, `drain` and `retire`: start moves of replicas, show them, and wait for their end.
+//! `thalweg cluster move`, `moves`, `drain` and `retire`: start moves of replicas, show them, and
+//! wait for their end.
 //!
-//! Owns the options and the output of these commands. Only the controller decides which moves are valid, and carries them out:
-//! interrupting a command ends no move.
+//! Owns the options and the output of these commands. Only the controller decides which moves are
+//! valid, and carries them out: interrupting a command ends no move.
 
 pub(crate) mod drain;
 mod list;

@@ -1,4 +1,5 @@
-//! Reads the placements of partitions from a JSON file in the format of `kafka-reassign-partitions`.
+//! Reads the placements of partitions from a JSON file in the format of
+//! `kafka-reassign-partitions`.
 
 use std::collections::BTreeSet;
 use std::path::Path;

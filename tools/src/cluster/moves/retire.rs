@@ -1,4 +1,5 @@
-//! `thalweg cluster retire`: drains brokers and removes them, in one command for programs that shrink a cluster.
+//! `thalweg cluster retire`: drains brokers and removes them, in one command for programs that
+//! shrink a cluster.
 
 use std::time::Duration;
 
@@ -33,7 +34,8 @@ pub(crate) struct RetireArgs {
     /// Retire every broker with this or a higher number, and succeed if there is none
     #[arg(long)]
     and_higher: bool,
-    /// The highest number that a broker can have; if BROKER is higher, the command succeeds without a connection
+    /// The highest number that a broker can have; if BROKER is higher, the command succeeds without
+    /// a connection
     #[arg(long, value_name = "NUMBER", env = "THALWEG_HIGHEST_BROKER", requires = "and_higher", value_parser = clap::value_parser!(i32).range(0..))]
     highest: Option<i32>,
     /// The host name that BROKER has if it exists; if the name resolves, --highest is ignored
@@ -105,15 +107,16 @@ impl RetireArgs {
     }
 }
 
-/// Starts all drains at once, so that no replica moves to a broker that leaves, too. If the controller refuses a drain, cancels the
-/// drains that this call has started.
+/// Starts all drains at once, so that no replica moves to a broker that leaves, too. If the
+/// controller refuses a drain, cancels the drains that this call has started.
 async fn start_drains(admin: &Admin, brokers: &[BrokerId]) -> Result<(), Failure> {
     if brokers.is_empty() {
         return Ok(());
     }
     let running = admin.describe_moves().await?.drains;
     let mut started = Vec::new();
-    // The newest brokers are the least likely to be voters, whose drain changes the quorum even if it is cancelled.
+    // The newest brokers are the least likely to be voters, whose drain changes the quorum even if
+    // it is cancelled.
     for &broker in brokers.iter().rev() {
         if let Err(refusal) = admin.drain_broker(broker).await {
             for broker in started {

@@ -1,4 +1,5 @@
-//! `thalweg cluster move`: moves replicas to the brokers that an operator names, cancels moves, or unpins partitions.
+//! `thalweg cluster move`: moves replicas to the brokers that an operator names, cancels moves, or
+//! unpins partitions.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -46,7 +47,8 @@ pub(crate) struct MoveArgs {
     /// The brokers that are to have a replica, the preferred leader first, such as 4,2,3
     #[arg(long, value_name = "BROKERS", value_delimiter = ',', value_parser = broker)]
     to: Vec<BrokerId>,
-    /// A JSON file with partitions and their brokers, as for kafka-reassign-partitions; - is standard input
+    /// A JSON file with partitions and their brokers, as for kafka-reassign-partitions; - is
+    /// standard input
     #[arg(long, value_hint = ValueHint::FilePath, conflicts_with_all = ["subject", "to"])]
     file: Option<PathBuf>,
     /// Return to the brokers that had the replicas before the move
@@ -58,7 +60,8 @@ pub(crate) struct MoveArgs {
     /// Only show what would change
     #[arg(long, visible_alias = "validate")]
     dry_run: bool,
-    /// Wait until the moves have ended; fail if a move is cancelled or gets another target meanwhile
+    /// Wait until the moves have ended; fail if a move is cancelled or gets another target
+    /// meanwhile
     #[arg(long, conflicts_with_all = ["dry_run", "unpin"])]
     wait: bool,
     #[command(flatten)]
@@ -287,8 +290,9 @@ fn check_results(results: &[MovedPartition], consequence: &str) -> Result<(), Fa
     Err(Failure::failed(lines.join("\n")))
 }
 
-/// Fails unless `repeated`, the controller's check of the same moves after their end, has found nothing to change. Any other
-/// broker could still describe the partitions as they were before the moves.
+/// Fails unless `repeated`, the controller's check of the same moves after their end, has found
+/// nothing to change. Any other broker could still describe the partitions as they were before the
+/// moves.
 fn check_arrival(repeated: &[MovedPartition]) -> Result<(), Failure> {
     let mut astray = repeated.iter().filter(|it| it.changed || it.error.is_some()).peekable();
     if astray.peek().is_none() {

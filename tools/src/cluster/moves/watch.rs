@@ -1,4 +1,5 @@
-//! Waits for the end of moves. Shows a progress bar on a terminal, and a line from time to time elsewhere.
+//! Waits for the end of moves. Shows a progress bar on a terminal, and a line from time to time
+//! elsewhere.
 
 use std::time::Duration;
 
@@ -18,7 +19,8 @@ const PAUSE: Duration = Duration::from_millis(250);
 const FIRST_LINE: Duration = Duration::from_secs(2);
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The share of the bar for a replica, in addition to its size, so that the bar also advances with empty replicas.
+/// The share of the bar for a replica, in addition to its size, so that the bar also advances with
+/// empty replicas.
 const REPLICA_BYTES: u64 = 1 << 20;
 
 /// The option that limits the wait.
@@ -75,8 +77,8 @@ impl Remaining {
 }
 
 impl WaitLimit {
-    /// Describes the moves until `remaining` returns `None`, and returns the last description. `remaining` sees only
-    /// descriptions that the controller has confirmed.
+    /// Describes the moves until `remaining` returns `None`, and returns the last description.
+    /// `remaining` sees only descriptions that the controller has confirmed.
     pub(super) async fn watch(
         self,
         admin: &Admin,

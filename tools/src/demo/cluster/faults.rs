@@ -57,8 +57,8 @@ const SERVED_AGAIN: usize = 100;
 /// Time limit of each step; a healthy cluster needs much less.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// The time for which an isolated leader still reaches its clients but no other broker. Records sent to it in
-/// this time must not be acknowledged.
+/// The time for which an isolated leader still reaches its clients but no other broker. Records
+/// sent to it in this time must not be acknowledged.
 const ALONE_WITH_CLIENTS: Duration = Duration::from_millis(100);
 
 /// Injects faults into the cluster while events are published.
@@ -70,8 +70,8 @@ pub(super) struct Faults<'a> {
 }
 
 impl Faults<'_> {
-    /// Injects the fault into the busiest leader, or into the controller to kill it, and waits until other brokers serve its
-    /// partitions.
+    /// Injects the fault into the busiest leader, or into the controller to kill it, and waits
+    /// until other brokers serve its partitions.
     pub(super) async fn strike(&mut self, fault: Fault) -> Result<Outcome, Failure> {
         let controller = self.admin.describe_cluster().await?.controller;
         let topic = self.admin.describe_topic(TOPIC).await?;
@@ -116,7 +116,8 @@ impl Faults<'_> {
         Ok(in_sync(self.admin, self.view, self.flow).await && all_vote(self.admin).await)
     }
 
-    /// Waits until other brokers serve these partitions. Returns how long no broker did, or `None` on a timeout.
+    /// Waits until other brokers serve these partitions. Returns how long no broker did, or `None`
+    /// on a timeout.
     async fn served_again(
         &self,
         from: Duration,

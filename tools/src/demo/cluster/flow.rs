@@ -19,7 +19,8 @@ use crate::demo::publish::{EventId, send};
 /// The interval between two events: a thousand per second.
 const PACE: Duration = Duration::from_millis(1);
 
-/// The time within which the last events must be acknowledged, whatever faults have happened before.
+/// The time within which the last events must be acknowledged, whatever faults have happened
+/// before.
 const LAST_MAX: Duration = Duration::from_secs(20);
 
 /// The events that were published so far.
@@ -67,7 +68,8 @@ impl Flow {
         seen.acknowledged.iter().filter(|one| among.contains(&one.stored.partition)).count()
     }
 
-    /// The number of events acknowledged in these partitions since `from`, and the longest time without an acknowledgement.
+    /// The number of events acknowledged in these partitions since `from`, and the longest time
+    /// without an acknowledgement.
     pub(super) fn since(&self, from: Duration, partitions: &[PartitionIndex]) -> (usize, Duration) {
         let seen = self.seen.locked();
         let after = seen.acknowledged.partition_point(|one| one.at < from);
@@ -86,7 +88,8 @@ impl Flow {
         self.started.elapsed()
     }
 
-    /// Stops publishing. Returns the acknowledged events, and an error message if other events were sent as well.
+    /// Stops publishing. Returns the acknowledged events, and an error message if other events were
+    /// sent as well.
     pub(super) async fn finish(mut self) -> (Vec<(EventId, Delivered)>, Option<String>) {
         self.stop.send_replace(true);
         let ended = timeout(LAST_MAX, &mut self.task).await;

@@ -35,7 +35,8 @@ impl Share {
     }
 }
 
-/// Starts one more broker, and waits until all brokers have equal shares. Returns `None` on a timeout.
+/// Starts one more broker, and waits until all brokers have equal shares. Returns `None` on a
+/// timeout.
 pub(super) async fn grow(
     nodes: &mut Nodes,
     admin: &Admin,

@@ -10,7 +10,8 @@ use thalweg_operations::failure::Failure;
 
 use crate::broker::Broker;
 
-/// The minimum number with which the cluster can lose a broker and still keep two copies of every record.
+/// The minimum number with which the cluster can lose a broker and still keep two copies of every
+/// record.
 pub(super) const BROKERS: usize = 3;
 
 /// The demo writes little, so it may run on a disk that is nearly full.
@@ -50,7 +51,8 @@ impl Nodes {
         })?;
         let listen = format!("{ANY_PORT}?advertised={}", self.address(place));
         let join = format!("join={}", self.address(0));
-        // The demo strikes a broker several times, and would otherwise wait for the end of its quarantine.
+        // The demo strikes a broker several times, and would otherwise wait for the end of its
+        // quarantine.
         let mut settings = vec![FREE_BYTES_MIN, "quarantine_ms=0", "initial_balance=on"];
         if place > 0 {
             settings.push(&join);

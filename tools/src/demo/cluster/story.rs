@@ -127,7 +127,8 @@ async fn with_cluster(
     })
 }
 
-/// Injects each fault once the cluster has recovered from the previous one. Also returns why it did not recover, if so.
+/// Injects each fault once the cluster has recovered from the previous one. Also returns why it did
+/// not recover, if so.
 async fn strike_each(
     mut strikes: Faults<'_>,
     console: &mut Console,
@@ -141,7 +142,8 @@ async fn strike_each(
         strikes.view.pause();
         let Outcome { broker, partitions, served_again, .. } = outcome;
         faults.push(outcome);
-        // Stop here: another fault could destroy the last copy. The stored records will show what has happened.
+        // Stop here: another fault could destroy the last copy. The stored records will show what
+        // has happened.
         if !served_again {
             let text = format!("nobody took over the {partitions} partitions of broker {broker}");
             return Ok((faults, Some(text)));

@@ -1,7 +1,8 @@
-//! `thalweg demo --console`: a cluster with live events, to explore in the console until the user ends it.
+//! `thalweg demo --console`: a cluster with live events, to explore in the console until the user
+//! ends it.
 //!
-//! Owns three broker processes and a temporary folder, and removes them at the end. Checks nothing: the user may kill a broker
-//! or delete a topic, and the traffic goes on as far as it can.
+//! Owns three broker processes and a temporary folder, and removes them at the end. Checks nothing:
+//! the user may kill a broker or delete a topic, and the traffic goes on as far as it can.
 
 mod history;
 mod queue;

@@ -127,7 +127,8 @@ pub(super) async fn start(
         for number in 1..=members {
             let name = format!("{}-{number}", service.group());
             let client = Client::builder().bootstrap(bootstrap).client_name(name).build()?;
-            // The first week lies in a few large batches, which the archive would read one partition after the other.
+            // The first week lies in a few large batches, which the archive would read one
+            // partition after the other.
             let start = match service {
                 Service::Archive => StartAt::Latest,
                 Service::Alerts | Service::Dashboard => StartAt::Earliest,

@@ -1,8 +1,9 @@
-//! Runs the decoders of `tools/tests/fuzz` in libFuzzer, guided by coverage: `make fuzz-guided SECONDS=60`.
+//! Runs the decoders of `tools/tests/fuzz` in libFuzzer, guided by coverage:
+//! `make fuzz-guided SECONDS=60`.
 //!
-//! `DECODER` names the decoder. The golden files are the initial inputs: if `SEEDS` names a folder, the program only writes
-//! them to it. libFuzzer mutates the inputs; their checksums are then corrected as in the seeded runs. All arguments and
-//! folders of inputs are libFuzzer's.
+//! `DECODER` names the decoder. The golden files are the initial inputs: if `SEEDS` names a folder,
+//! the program only writes them to it. libFuzzer mutates the inputs; their checksums are then
+//! corrected as in the seeded runs. All arguments and folders of inputs are libFuzzer's.
 #![no_main]
 #![allow(
     clippy::unwrap_used,

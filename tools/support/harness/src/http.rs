@@ -8,7 +8,8 @@ use tokio::net::TcpStream;
 /// Larger than the metrics of a broker with the maximum number of partition series.
 const RESPONSE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
-/// Returns the status and the body; the status is 0 if the response is not HTTP. The caller sets the deadline.
+/// Returns the status and the body; the status is 0 if the response is not HTTP. The caller sets
+/// the deadline.
 pub async fn get(address: &str, path: &str) -> io::Result<(u16, String)> {
     get_over(TcpStream::connect(address).await?, address, path, None).await
 }

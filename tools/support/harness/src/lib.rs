@@ -2,9 +2,9 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! The demo and the benchmark of `thalweg` use these parts, so they return errors and never panic. The features `testing` and
-//! `defects` add the support that the tests of all packages share. Never depends on the broker or the client, so that their
-//! tests can use it.
+//! The demo and the benchmark of `thalweg` use these parts, so they return errors and never panic.
+//! The features `testing` and `defects` add the support that the tests of all packages share. Never
+//! depends on the broker or the client, so that their tests can use it.
 
 pub mod http;
 mod metrics;

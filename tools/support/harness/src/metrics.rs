@@ -21,7 +21,8 @@ impl Metrics {
         self.0.get(series).copied()
     }
 
-    /// The sum of a metric over all series whose labels contain `label`, such as `reason="protocol"`.
+    /// The sum of a metric over all series whose labels contain `label`, such as
+    /// `reason="protocol"`.
     pub fn sum(&self, name: &str, label: &str) -> f64 {
         let ours = self.0.iter().filter(|(key, _)| {
             key.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('{'))

@@ -7,8 +7,8 @@ use tokio::net::TcpSocket;
 
 use crate::system::CAN_RESERVE_PORTS;
 
-/// Reserves a port until it is dropped. Connections are refused, unless a program is given this address and listens there.
-/// On macOS the port is only known to have been free.
+/// Reserves a port until it is dropped. Connections are refused, unless a program is given this
+/// address and listens there. On macOS the port is only known to have been free.
 #[derive(Debug)]
 pub struct ClosedPort {
     pub address: String,
@@ -21,7 +21,8 @@ impl ClosedPort {
     /// Reserves this port of 127.0.0.1, or a free port for 0.
     pub fn bind(port: u16) -> io::Result<Self> {
         let socket = TcpSocket::new_v4()?;
-        // Programs that also set this option can listen on the port explicitly, but the system does not assign it to anyone.
+        // Programs that also set this option can listen on the port explicitly, but the system does
+        // not assign it to anyone.
         socket.set_reuseaddr(true)?;
         socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
         let address = socket.local_addr()?;

@@ -67,7 +67,8 @@ pub fn command(program: &Path) -> Command {
     command
 }
 
-/// Adds the arguments that start a broker with its data in `data`, on these addresses and with these settings.
+/// Adds the arguments that start a broker with its data in `data`, on these addresses and with
+/// these settings.
 pub fn serve(command: &mut Command, data: &Path, listen: &str, http: &str, settings: &[&str]) {
     command
         .args(["serve", "--output", "json"])

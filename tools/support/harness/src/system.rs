@@ -5,12 +5,12 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Whether a bound socket that does not listen refuses connections, and lets another socket listen on its port. On macOS it does
-/// neither.
+/// Whether a bound socket that does not listen refuses connections, and lets another socket listen
+/// on its port. On macOS it does neither.
 pub(crate) const CAN_RESERVE_PORTS: bool = cfg!(target_os = "linux");
 
-/// The process among `candidates` whose socket has local port `port` and is connected to `to`. The proxies need it to isolate a
-/// broker in both directions.
+/// The process among `candidates` whose socket has local port `port` and is connected to `to`. The
+/// proxies need it to isolate a broker in both directions.
 pub(crate) fn process_of_connection(port: u16, to: u16, candidates: &[u32]) -> Option<u32> {
     let find = if cfg!(target_os = "linux") { find_in_proc } else { find_with_lsof };
     find(port, to, candidates)
@@ -43,8 +43,9 @@ static CONNECTIONS: SharedTable = SharedTable::new();
 
 /// Lets concurrent lookups share one read of the kernel's table, which takes up to 100 ms.
 ///
-/// A fault starts a lookup for every connection. With a read for each lookup, the connections between healthy brokers time out on
-/// a busy machine, and their replacements start further lookups.
+/// A fault starts a lookup for every connection. With a read for each lookup, the connections
+/// between healthy brokers time out on a busy machine, and their replacements start further
+/// lookups.
 struct SharedTable {
     /// The number of reads that have begun.
     reads: AtomicU64,

@@ -1,5 +1,5 @@
-//! An ext4 file system in a file, mounted through a loop device. It is unmounted and removed on drop. After a failed test, the
-//! file stays.
+//! An ext4 file system in a file, mounted through a loop device. It is unmounted and removed on
+//! drop. After a failed test, the file stays.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -65,8 +65,8 @@ impl Image {
         cut_power(&self.mount_point())
     }
 
-    /// Mounts the file system again, as after a power cut: the page cache is dropped and the journal replayed. No process may
-    /// use the file system during this.
+    /// Mounts the file system again, as after a power cut: the page cache is dropped and the
+    /// journal replayed. No process may use the file system during this.
     pub fn power_on(&mut self) -> Result<(), String> {
         run("umount", &[], &[&self.mount_point()])?;
         self.is_mounted = false;
@@ -81,7 +81,8 @@ impl Drop for Image {
             eprintln!("`mount -o loop {} /mnt` shows the disk", self.file().display());
         }
         if self.is_mounted && run("umount", &[], &[&self.mount_point()]).is_err() {
-            // A process still has a file open. The file system is unmounted when the last one is closed.
+            // A process still has a file open. The file system is unmounted when the last one is
+            // closed.
             let lazily = run("umount", &["-l"], &[&self.mount_point()]);
             if let Err(error) = lazily {
                 eprintln!("{}: still mounted: {error}", self.mount_point().display());

@@ -1,7 +1,9 @@
-//! Simulates a power cut of a mounted ext4 file system: everything that its journal has not committed is lost.
+//! Simulates a power cut of a mounted ext4 file system: everything that its journal has not
+//! committed is lost.
 //!
-//! This package exists for one unsafe system call. After the call, every access to the file system fails until it is mounted
-//! again; mounting replays the journal, as after a real power cut. Needs root. Use it only on a loop image.
+//! This package exists for one unsafe system call. After the call, every access to the file system
+//! fails until it is mounted again; mounting replays the journal, as after a real power cut. Needs
+//! root. Use it only on a loop image.
 #![expect(unsafe_code, reason = "the system call takes a pointer")]
 
 mod image;
@@ -22,10 +24,12 @@ const NO_LOG_FLUSH: u32 = 2;
 /// Shuts down the file system that is mounted at `mount_point`.
 ///
 /// # Errors
-/// The error of the system call, for example if the caller is not root or the file system does not support it.
+/// The error of the system call, for example if the caller is not root or the file system does not
+/// support it.
 fn cut_power(mount_point: &Path) -> io::Result<()> {
     let root = File::open(mount_point)?;
-    // SAFETY: this call reads one u32 through the pointer and writes nothing; the value outlives the call.
+    // SAFETY: this call reads one u32 through the pointer and writes nothing; the value outlives
+    // the call.
     unsafe { ioctl(&root, Setter::<SHUTDOWN, u32>::new(NO_LOG_FLUSH)) }?;
     Ok(())
 }

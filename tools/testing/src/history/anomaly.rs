@@ -107,7 +107,8 @@ pub enum Evidence {
         group: &'static str,
         /// The earlier offset, and when it was known to be committed.
         before: (i64, Duration),
-        /// The later offset, and the start of the operation that returned it; -1 if nothing is committed any more.
+        /// The later offset, and the start of the operation that returned it; -1 if nothing is
+        /// committed any more.
         now: (i64, Duration),
     },
     /// A group has committed records that none of its members has read.

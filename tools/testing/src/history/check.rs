@@ -10,8 +10,8 @@ use super::{commits, readers, records};
 
 /// Returns the anomalies of a history, by partition.
 ///
-/// The operations of each reader must be in the order in which they happened. Those of different readers and producers may be
-/// in any order.
+/// The operations of each reader must be in the order in which they happened. Those of different
+/// readers and producers may be in any order.
 pub fn check(history: &[Operation]) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     for (partition, operations) in by_partition(history) {
@@ -21,8 +21,8 @@ pub fn check(history: &[Operation]) -> Vec<Anomaly> {
     anomalies
 }
 
-/// Like [`check`], with the further rules of [`ViolationKind`]. They hold if neither retention nor compaction removes
-/// records, and no producer sends more records after one with an unknown result.
+/// Like [`check`], with the further rules of [`ViolationKind`]. They hold if neither retention nor
+/// compaction removes records, and no producer sends more records after one with an unknown result.
 pub fn check_strictly(history: &[Operation]) -> Vec<Violation> {
     let mut violations = Vec::new();
     for (partition, operations) in by_partition(history) {

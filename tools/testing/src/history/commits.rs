@@ -1,4 +1,5 @@
-//! Checks the committed offsets of groups: they never move back, and every record below them was read by a member.
+//! Checks the committed offsets of groups: they never move back, and every record below them was
+//! read by a member.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +9,8 @@ use super::log::Log;
 use super::operation::{Action, Operation, Outcome};
 use super::readers::ReadByGroup;
 
-/// An offset that was certainly committed at some time between `start` and `end`; -1 if nothing was.
+/// An offset that was certainly committed at some time between `start` and `end`; -1 if nothing
+/// was.
 #[derive(Clone, Copy, Debug)]
 struct Committed {
     start: Duration,

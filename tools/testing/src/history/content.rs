@@ -1,4 +1,5 @@
-//! Values that follow from the id of their record, so that a reader can tell whether they are unchanged.
+//! Values that follow from the id of their record, so that a reader can tell whether they are
+//! unchanged.
 
 use std::ops::Range;
 
@@ -7,10 +8,12 @@ use fastrand::Rng;
 use super::operation::RecordId;
 
 impl RecordId {
-    /// Stands for a record whose content is not what any producer sends. The checker reports it as never written.
+    /// Stands for a record whose content is not what any producer sends. The checker reports it as
+    /// never written.
     pub const UNKNOWN: Self = Self { producer: u32::MAX, number: u32::MAX };
 
-    /// The value of this record: its id, and random text that hardly compresses, with a length in this range.
+    /// The value of this record: its id, and random text that hardly compresses, with a length in
+    /// this range.
     pub fn value(self, padding_bytes: Range<usize>) -> String {
         self.padded(self.random().usize(padding_bytes))
     }

@@ -13,7 +13,8 @@ pub struct Coverage {
     pub records: usize,
     /// The number of further reads of these records.
     pub repeated: usize,
-    /// No anomalies by themselves: a member that fails before its commit leaves its last records to another member.
+    /// No anomalies by themselves: a member that fails before its commit leaves its last records to
+    /// another member.
     pub overlaps: Vec<Overlap>,
 }
 

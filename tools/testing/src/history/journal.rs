@@ -44,7 +44,8 @@ impl Journal {
         }
     }
 
-    /// Identifies records with this function, which returns [`RecordId::UNKNOWN`] for a changed record.
+    /// Identifies records with this function, which returns [`RecordId::UNKNOWN`] for a changed
+    /// record.
     #[must_use]
     pub fn identify_with(self, identify: fn(&ConsumedRecord) -> RecordId) -> Self {
         Self { identify, ..self }
@@ -80,7 +81,8 @@ impl Journal {
         lock(&self.operations).push(operation);
     }
 
-    /// Call this before a record is sent. A record without a partition must get an acknowledgement, which names it.
+    /// Call this before a record is sent. A record without a partition must get an acknowledgement,
+    /// which names it.
     pub fn send(&self, topic: &'static str, partition: Option<i32>, record: RecordId) -> Sending {
         let partition = TopicPartition { topic, partition: partition.unwrap_or(-1) };
         let (journal, start) = (self.clone(), self.now());
@@ -119,7 +121,8 @@ impl Journal {
         }
     }
 
-    /// Reads all topics from the start to the end, and returns the number of records. Panics if the consumer gets an error.
+    /// Reads all topics from the start to the end, and returns the number of records. Panics if the
+    /// consumer gets an error.
     pub async fn read_to_end(&self, client: &Client) -> usize {
         let (reader, start) = (self.reader(None), self.now());
         let known: BTreeSet<_> = lock(&self.operations).iter().map(|it| it.partition).collect();
@@ -167,7 +170,8 @@ impl Journal {
     }
 }
 
-/// A record in flight. If it is dropped without an acknowledgement, it enters the history with an unknown result.
+/// A record in flight. If it is dropped without an acknowledgement, it enters the history with an
+/// unknown result.
 #[derive(Debug)]
 pub struct Sending {
     journal: Journal,
@@ -197,8 +201,8 @@ impl Drop for Sending {
     }
 }
 
-/// A transaction that has not ended. If it is dropped, it enters the history as aborted, or with an unknown result if its
-/// commit was requested.
+/// A transaction that has not ended. If it is dropped, it enters the history as aborted, or with an
+/// unknown result if its commit was requested.
 #[derive(Debug)]
 pub struct OpenTransaction {
     journal: Journal,
@@ -237,7 +241,8 @@ impl OpenTransaction {
         self.transaction.commit.get_or_insert(request);
     }
 
-    /// Adds the transaction to the history. Panics if it has committed without [`Self::request_commit`].
+    /// Adds the transaction to the history. Panics if it has committed without
+    /// [`Self::request_commit`].
     pub fn end(mut self, outcome: Outcome<()>) {
         match &mut self.transaction.commit {
             Some(commit) => commit.outcome = outcome,

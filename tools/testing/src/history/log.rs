@@ -19,7 +19,8 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Combines the results of all readers. Two records at one offset both stay in the log, and are reported.
+    /// Combines the results of all readers. Two records at one offset both stay in the log, and are
+    /// reported.
     pub(super) fn seen_by_all(operations: &[&Operation], found: &mut Vec<Evidence>) -> Self {
         let mut entries = Vec::new();
         for (poll, operation) in operations.iter().enumerate() {

@@ -1,8 +1,9 @@
 //! Judges what producers, consumers and groups have seen of a cluster.
 //!
-//! A test records each operation with its times and its result, and [`check`] returns the anomalies: acknowledged records
-//! that are lost, records that are stored twice or in another order, readers that miss records, and committed offsets that
-//! move back. The rules follow those of Jepsen's tests for Kafka.
+//! A test records each operation with its times and its result, and [`check`] returns the
+//! anomalies: acknowledged records that are lost, records that are stored twice or in another
+//! order, readers that miss records, and committed offsets that move back. The rules follow those
+//! of Jepsen's tests for Kafka.
 //!
 //! ```
 //! use std::time::Duration;
@@ -22,16 +23,18 @@
 //! );
 //! ```
 //!
-//! **The result of an operation may be unknown**, for example after a timeout. That is neither a success nor a failure: the
-//! record may be stored, but at most once.
+//! **The result of an operation may be unknown**, for example after a timeout. That is neither a
+//! success nor a failure: the record may be stored, but at most once.
 //!
-//! **A history ends with readers that read everything**, because a record that nobody has read counts as lost. Let one of
-//! them read from each replica: then the checker also finds replicas that differ.
+//! **A history ends with readers that read everything**, because a record that nobody has read
+//! counts as lost. Let one of them read from each replica: then the checker also finds replicas
+//! that differ.
 //!
-//! A [`Journal`] records the operations of running clients. [`check_strictly`] has more rules for logs from which nothing is
-//! removed, and [`coverage()`] tells which records a group has read more than once. [`check_transactions`] also finds reads of
-//! aborted or open transactions, torn and lost transactions, and output that does not match the committed input offsets.
-//! [`check_queue`] judges what the workers of a queue have seen.
+//! A [`Journal`] records the operations of running clients. [`check_strictly`] has more rules for
+//! logs from which nothing is removed, and [`coverage()`] tells which records a group has read more
+//! than once. [`check_transactions`] also finds reads of aborted or open transactions, torn and
+//! lost transactions, and output that does not match the committed input offsets. [`check_queue`]
+//! judges what the workers of a queue have seen.
 //!
 //! Each operation is looked at a fixed number of times, so that millions of them take seconds.
 

@@ -19,7 +19,8 @@ pub struct Operation {
 /// An operation and its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// A producer sends a record. The result is its offset, or `None` if the broker did not know it any more.
+    /// A producer sends a record. The result is its offset, or `None` if the broker did not know it
+    /// any more.
     Send {
         /// The record.
         record: RecordId,
@@ -40,14 +41,14 @@ pub enum Action {
         /// The records.
         records: Vec<(i64, RecordId)>,
     },
-    /// A reader has reached the end of the log. It must have got every record that was acknowledged before the start of this
-    /// operation.
+    /// A reader has reached the end of the log. It must have got every record that was acknowledged
+    /// before the start of this operation.
     ReachEnd {
         /// The reader.
         reader: Reader,
     },
-    /// A member commits the offset of the next record to read. A group begins at offset 0 and never commits a lower offset
-    /// than before.
+    /// A member commits the offset of the next record to read. A group begins at offset 0 and never
+    /// commits a lower offset than before.
     Commit {
         /// The group.
         group: &'static str,
@@ -56,7 +57,8 @@ pub enum Action {
         /// The result.
         outcome: Outcome<()>,
     },
-    /// A broker returns the offset that a group has committed, as of the start of this operation or later.
+    /// A broker returns the offset that a group has committed, as of the start of this operation or
+    /// later.
     FetchCommitted {
         /// The group.
         group: &'static str,

@@ -1,4 +1,5 @@
-//! Compares the log with the records that were sent: lost, duplicated, reordered and unexpected ones.
+//! Compares the log with the records that were sent: lost, duplicated, reordered and unexpected
+//! ones.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -84,8 +85,8 @@ struct Order {
 }
 
 impl Order {
-    /// A producer's records are stored in the order of its calls. A record that was sent after the acknowledgement of another
-    /// one follows it, even if another producer sent it.
+    /// A producer's records are stored in the order of its calls. A record that was sent after the
+    /// acknowledgement of another one follows it, even if another producer sent it.
     fn check(&mut self, entry: &Entry, sent: &Sent, found: &mut Vec<Evidence>) {
         let last = self.last.insert(entry.record.producer, *entry);
         let same_producer = last.filter(|last| last.record.number > entry.record.number);

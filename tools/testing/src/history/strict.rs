@@ -1,4 +1,5 @@
-//! Further rules for logs from which nothing is removed, and for producers that do not continue after a timeout.
+//! Further rules for logs from which nothing is removed, and for producers that do not continue
+//! after a timeout.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
@@ -27,7 +28,8 @@ pub enum ViolationKind {
     Gap(Range<i64>),
     /// The record at this offset was read, but is missing for a reader that reached the end later.
     Vanished(i64, RecordId),
-    /// This record is missing, although its sending has not failed and a later record of its producer is stored.
+    /// This record is missing, although its sending has not failed and a later record of its
+    /// producer is stored.
     Overtaken(RecordId),
     /// This offset was acknowledged for both records.
     OffsetReused(i64, [RecordId; 2]),

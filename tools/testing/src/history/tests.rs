@@ -227,8 +227,8 @@ fn changed_value_is_not_identified() {
     }
 }
 
-/// After a kill, partitions can move again: the second member may leave before it has reread everything, and a third member
-/// reads the rest.
+/// After a kill, partitions can move again: the second member may leave before it has reread
+/// everything, and a third member reads the rest.
 #[test]
 fn several_members_may_reread_after_a_kill() {
     let read = |number, offsets: std::ops::Range<i64>| {
@@ -243,8 +243,8 @@ fn several_members_may_reread_after_a_kill() {
     assert_eq!(coverage(&history([read(1, 0..60), read(2, 61..100)]), READERS).records, 99);
 }
 
-/// A correct log: three producers whose records overlap in time, a fifth of them with an unknown or failed result; a reader, and
-/// a group whose two members take turns.
+/// A correct log: three producers whose records overlap in time, a fifth of them with an unknown or
+/// failed result; a reader, and a group whose two members take turns.
 fn correct(random: &mut Rng, records: u32) -> Vec<Operation> {
     let (mut log, mut actions) = (Vec::new(), Vec::new());
     let (mut offset, mut committed, mut numbers) = (0, 0, [0; 3]);

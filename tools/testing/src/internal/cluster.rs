@@ -34,7 +34,8 @@ impl Cluster {
         Self::start_all(brokers, false)
     }
 
-    /// Like [`Self::start`], but the first broker remains the only controller, even if all others are down.
+    /// Like [`Self::start`], but the first broker remains the only controller, even if all others
+    /// are down.
     pub fn start_with_sole_controller(brokers: u16) -> Self {
         Self::start_all(brokers, true)
     }
@@ -194,8 +195,8 @@ pub fn start(config: BrokerConfig) -> Result<Node, StartError> {
     Ok(node)
 }
 
-/// Creates a topic with replicas on exactly these brokers. Placement spreads topics, so one of several attempts
-/// succeeds.
+/// Creates a topic with replicas on exactly these brokers. Placement spreads topics, so one of
+/// several attempts succeeds.
 pub async fn topic_on(client: &Client, brokers: &[u16], configs: &[(&str, &str)]) -> String {
     for attempt in 0..12 {
         let name = format!("events-{attempt}");

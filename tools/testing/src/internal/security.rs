@@ -31,7 +31,8 @@ pub struct Secured {
 }
 
 impl Secured {
-    /// Prepares a broker without starting it. With TLS, `ca.pem` is also the CA of client certificates.
+    /// Prepares a broker without starting it. With TLS, `ca.pem` is also the CA of client
+    /// certificates.
     pub fn new(tls: TlsMode, access: AccessMode) -> Self {
         let authority = Authority::new("test", always()).unwrap();
         let folder = tempfile::tempdir().unwrap();

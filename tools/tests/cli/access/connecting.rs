@@ -1,4 +1,5 @@
-//! Each mistake with TLS or the login ends a command at once, with the cause and the option that fixes it.
+//! Each mistake with TLS or the login ends a command at once, with the cause and the option that
+//! fixes it.
 
 use thalweg_harness::{Broker, TokenSigner, run};
 use thalweg_tls::issuing::{Authority, always};

@@ -1,4 +1,5 @@
-//! Client commands against a secured broker process: connecting and its failures, users, ACLs, quotas and the status.
+//! Client commands against a secured broker process: connecting and its failures, users, ACLs,
+//! quotas and the status.
 
 mod connecting;
 mod quotas;
@@ -16,7 +17,8 @@ use thalweg_tls::issuing::{Authority, always};
 
 pub const ADMIN_PASSWORD: &str = "the-admins-canary";
 
-/// A broker with a certificate and an admin, and a context for that admin. Commands run in the folder of its files.
+/// A broker with a certificate and an admin, and a context for that admin. Commands run in the
+/// folder of its files.
 pub struct Secured {
     pub broker: Broker,
     pub authority: Authority,
@@ -101,7 +103,8 @@ impl Secured {
         run(&mut self.command(line), b"hello\n")
     }
 
-    /// Runs a command as a user that [`Self::add`] has added. It fails the test if it waits for its timeout.
+    /// Runs a command as a user that [`Self::add`] has added. It fails the test if it waits for its
+    /// timeout.
     pub fn run_as(&self, user: &str, line: &str) -> Ran {
         self.run(&format!("{line} --user {user} --password-file {user}.password --timeout 1h"))
     }

@@ -1,4 +1,5 @@
-//! Holds every reader against the model, in the original cluster, in a restored backup, with tiered topics, and in mirrors.
+//! Holds every reader against the model, in the original cluster, in a restored backup, with tiered
+//! topics, and in mirrors.
 
 use serde_json::{Value, json};
 
@@ -97,7 +98,8 @@ fn compare(site: &Site, topic: &Topic, days: Days, reach: Reach, read: Read) -> 
     Ok(())
 }
 
-/// A search for a key finds its records or is incomplete, also if keys have a schema and the registry is off.
+/// A search for a key finds its records or is incomplete, also if keys have a schema and the
+/// registry is off.
 fn compare_keys(site: &Site, topic: &Topic) -> Vec<String> {
     let is_wanted = |offset: &i64| topic.entry(*offset).key.ends_with(b"key-1");
     let expected: Vec<_> =
@@ -118,7 +120,8 @@ fn compare_keys(site: &Site, topic: &Topic) -> Vec<String> {
     complaints
 }
 
-/// The lag of a group at offset 0 covers its unread records. Once the group has read them, only held records are left.
+/// The lag of a group at offset 0 covers its unread records. Once the group has read them, only
+/// held records are left.
 fn compare_lag(site: &Site, topic: &Topic) -> Vec<String> {
     let position = || {
         let described = site.run(&format!("group describe {GROUP} --output json")).good().json();

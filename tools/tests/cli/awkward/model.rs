@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use thalweg_harness::schemas::{avro_bytes, framed};
 
-/// The field `city` of every value. Some values have it only behind escapes, or only once they are decoded.
+/// The field `city` of every value. Some values have it only behind escapes, or only once they are
+/// decoded.
 pub const CITY: &str = "Zürich";
 
 /// The schemas 1 and 2 of the cluster's registry, with their subjects.
@@ -160,8 +161,8 @@ impl Topic {
         self
     }
 
-    /// The offsets that a reader gets, and the reasons why it does not get others. A day stands for the first readable
-    /// record of that day or a later day.
+    /// The offsets that a reader gets, and the reasons why it does not get others. A day stands for
+    /// the first readable record of that day or a later day.
     pub fn expected(&self, days: Days) -> (Vec<i64>, BTreeSet<Omission>) {
         let stable_end = self.offsets_of(State::Open).first().copied().unwrap_or(i64::MAX);
         let mut readable = [State::Plain, State::Committed, State::Repaired]

@@ -1,4 +1,5 @@
-//! Every way in which the product reads records. Each reader reports its records, and all else that it has said.
+//! Every way in which the product reads records. Each reader reports its records, and all else that
+//! it has said.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -217,7 +218,8 @@ fn kafka_fetch(site: &Site, topic: &Topic, _: Days) -> Seen {
     seen
 }
 
-/// Accepts records in key order, until the queue reports an error or its description has no ready record.
+/// Accepts records in key order, until the queue reports an error or its description has no ready
+/// record.
 fn queue(site: &Site, topic: &Topic, _: Days) -> Seen {
     let (client, name, mut seen) =
         (site.client(), format!("queue-{}", topic.name), Seen::default());

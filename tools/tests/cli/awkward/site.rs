@@ -37,7 +37,8 @@ impl Site {
         Self::build_with(&[])
     }
 
-    /// The same topics with all records that can be uploaded only in the store. Compacted topics cannot be tiered.
+    /// The same topics with all records that can be uploaded only in the store. Compacted topics
+    /// cannot be tiered.
     pub fn build_tiered(store: &Path) -> Self {
         let mut site = Self::build_with(&[
             format!("tiering.url=file://{}", store.display()),
@@ -117,7 +118,8 @@ impl Site {
         Self::start(self.topics.iter().cloned().map(Topic::restored).collect(), folder, &[])
     }
 
-    /// A new cluster with mirrors of these topics. The damaged topic stops at the damage, and the other topics go on.
+    /// A new cluster with mirrors of these topics. The damaged topic stops at the damage, and the
+    /// other topics go on.
     pub fn mirrored(&self) -> Self {
         let topics = self.topics.iter().filter(|topic| !topic.has(State::Damaged)).cloned();
         let mirror = Self::start(topics.collect(), tempfile::tempdir().unwrap(), &[]);

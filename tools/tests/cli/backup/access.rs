@@ -1,4 +1,5 @@
-//! Users, ACLs and quotas: only super users copy them, only the owner reads them, and they hold in the restored cluster.
+//! Users, ACLs and quotas: only super users copy them, only the owner reads them, and they hold in
+//! the restored cluster.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

@@ -15,7 +15,8 @@ use super::{Site, files, records, values};
 const PUT_MANIFEST: &str = "PUT /tiered/backup/manifest.json";
 const PUT_FILE: &str = "PUT /tiered/backup/run-";
 
-/// In an existing backup, the first listing reads the journal, and the second begins the removal of files.
+/// In an existing backup, the first listing reads the journal, and the second begins the removal of
+/// files.
 const LIST: &str = "GET /tiered?";
 
 /// A command that is stopped at a gate. It is killed on drop.

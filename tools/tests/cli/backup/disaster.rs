@@ -1,5 +1,5 @@
-//! A secured cluster with its store and its backups in one bucket. Others use the same store while it runs, and then it loses
-//! its disk.
+//! A secured cluster with its store and its backups in one bucket. Others use the same store while
+//! it runs, and then it loses its disk.
 
 use std::collections::BTreeMap;
 use std::process::Command;

@@ -50,7 +50,8 @@ fn golden_backup_with_a_queue_is_restored() {
     Worker::of(&broker, "mail").take(&["three"]);
 }
 
-/// Of the jobs `a1`, `b1`, `c1` and `a2`, the first is scheduled for the year 2200, and the second is finished.
+/// Of the jobs `a1`, `b1`, `c1` and `a2`, the first is scheduled for the year 2200, and the second
+/// is finished.
 #[test]
 fn golden_backup_with_unfinished_jobs_is_restored() {
     let folder = tempfile::tempdir().unwrap();
@@ -85,7 +86,8 @@ pub fn assert_is_like_golden(objects: &BTreeMap<String, Bytes>) {
     assert_eq!(forms(objects), forms(&golden.collect()));
 }
 
-/// The key of the first line of the journal, that line, and the claim, all without their numbers and ids.
+/// The key of the first line of the journal, that line, and the claim, all without their numbers
+/// and ids.
 fn forms(objects: &BTreeMap<String, Bytes>) -> [String; 3] {
     let (key, line) = objects.iter().find(|(key, _)| key.starts_with("journal/")).unwrap();
     let manifest: Value = serde_json::from_slice(&objects["manifest.json"]).unwrap();

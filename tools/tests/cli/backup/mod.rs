@@ -1,5 +1,6 @@
-//! `thalweg backup` against real broker processes: a restored broker returns the same records, offsets and rules as the original,
-//! later runs copy only what is new, and bad input loses nothing.
+//! `thalweg backup` against real broker processes: a restored broker returns the same records,
+//! offsets and rules as the original, later runs copy only what is new, and bad input loses
+//! nothing.
 
 mod access;
 mod buckets;

@@ -32,7 +32,8 @@ fn restored_queue_skips_no_record() {
     assert_eq!(described["kind"], "queue");
     assert_eq!(settings(&described), settings(&describe(&site.broker, "mail")));
     assert_eq!(describe(&restored, "readers")["kind"], "consumer");
-    // `c1` is finished, although it lies above the start offset. `b1` keeps its delay, and `b2` waits for its key.
+    // `c1` is finished, although it lies above the start offset. `b1` keeps its delay, and `b2`
+    // waits for its key.
     let worker = Worker::of(&restored, "mail");
     for receipt in worker.take(&["d1", "e1"]) {
         worker.decide(&receipt, Verdict::Accept);

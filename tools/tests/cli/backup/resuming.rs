@@ -1,4 +1,5 @@
-//! A run uses the complete files of a failed run, unless they are damaged or the cluster has other records.
+//! A run uses the complete files of a failed run, unless they are damaged or the cluster has other
+//! records.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -8,7 +9,8 @@ use thalweg_harness::{Broker, copy_folder};
 
 use super::{Site, describe, files, records};
 
-/// One more than are copied at a time, so that a partition is complete before the last partition begins.
+/// One more than are copied at a time, so that a partition is complete before the last partition
+/// begins.
 const PARTITIONS: usize = 5;
 
 fn site_with_topic() -> Site {

@@ -30,7 +30,8 @@ impl Bucket {
         Self { url, endpoint, credentials, mock: Some((mock, folder)) }
     }
 
-    /// The bucket of `scripts/seaweedfs.sh` or `scripts/real-stores.sh`, if the test runs below such a script.
+    /// The bucket of `scripts/seaweedfs.sh` or `scripts/real-stores.sh`, if the test runs below
+    /// such a script.
     pub fn of_script() -> Option<Self> {
         let variable = |name| std::env::var(format!("THALWEG_TEST_S3_{name}")).ok();
         let url = variable("URL")?;

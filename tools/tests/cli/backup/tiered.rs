@@ -1,4 +1,5 @@
-//! Backups of tiered topics, with their whole history or `--without-remote`, and their restores with and without a store.
+//! Backups of tiered topics, with their whole history or `--without-remote`, and their restores
+//! with and without a store.
 
 use std::fs;
 

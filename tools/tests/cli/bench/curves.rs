@@ -14,7 +14,8 @@ fn result(rate: u64, achieved: u64, p99: u64) -> String {
     format!("{result}\n")
 }
 
-/// Plots series, each a name and the content of a file. Also returns the SVG, which is empty if none was written.
+/// Plots series, each a name and the content of a file. Also returns the SVG, which is empty if
+/// none was written.
 fn plot(series: &[(&str, &str)], options: &[&str]) -> (Ran, String) {
     let folder = tempfile::tempdir().unwrap();
     let mut command = thalweg();
@@ -83,7 +84,8 @@ fn highest_rate_is_sustained_and_below_the_limit() {
 fn axes_are_logarithmic() {
     let results = [result(20, 20, 4_000), result(100, 100, 10_000), result(500, 500, 50_000)];
     let (_, svg) = plot(&[("a", &results.concat())], &[]);
-    // The second point is in the middle of the grid, which spans 10 to 1,000 records/s and 1 to 100 ms.
+    // The second point is in the middle of the grid, which spans 10 to 1,000 records/s and 1 to 100
+    // ms.
     for text in [r#"cx="440.0" cy="254.0""#, ">10<", ">1,000<", ">1 ms<", ">100 ms<"] {
         assert!(svg.contains(text), "{text}: {svg}");
     }

@@ -1,12 +1,13 @@
-//! Checks that `thalweg bench` reports missing records and failed writes, and cleans up after an interrupt.
+//! Checks that `thalweg bench` reports missing records and failed writes, and cleans up after an
+//! interrupt.
 
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 use thalweg_harness::{Broker, until_blocking, wait};
 
-/// A broker with 3,000 records that a verified run wrote to the topic `written`. The run did not create the topic, so it did
-/// not delete it.
+/// A broker with 3,000 records that a verified run wrote to the topic `written`. The run did not
+/// create the topic, so it did not delete it.
 fn broker_with_records() -> (tempfile::TempDir, Broker) {
     let folder = tempfile::tempdir().unwrap();
     let broker = Broker::start(&folder.path().join("data"));

@@ -11,7 +11,8 @@ mod usage;
 use tempfile::TempDir;
 use thalweg_harness::{Ran, run, thalweg};
 
-/// Runs a workload with an embedded broker. Also returns the folder in which its temporary files were created.
+/// Runs a workload with an embedded broker. Also returns the folder in which its temporary files
+/// were created.
 pub fn embedded(workload: &str, options: &[&str]) -> (TempDir, Ran) {
     let folder = tempfile::tempdir().unwrap();
     let mut command = thalweg();

@@ -215,7 +215,8 @@ fn machine() {
     assert!(first["expected"].is_null() && first["part"].is_null(), "{measured}");
 }
 
-/// Measures for the first of these times that is long enough: within a few milliseconds, a busy machine may do nothing.
+/// Measures for the first of these times that is long enough: within a few milliseconds, a busy
+/// machine may do nothing.
 fn measured(args: &[&str], times: [&str; 3], is_enough: &dyn Fn(&Value) -> bool) -> Value {
     for (attempt, time) in times.iter().enumerate() {
         let folder = tempfile::tempdir().unwrap();

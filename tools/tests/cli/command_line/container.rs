@@ -1,4 +1,5 @@
-//! The options and the health check that the container image relies on. `packaging/image-test.sh` runs the image itself.
+//! The options and the health check that the container image relies on. `packaging/image-test.sh`
+//! runs the image itself.
 
 use std::process::Command;
 

@@ -1,4 +1,5 @@
-//! `thalweg produce` with CSV, and with input that seems to hold other records than its options say.
+//! `thalweg produce` with CSV, and with input that seems to hold other records than its options
+//! say.
 
 use std::io::Write;
 use std::process::Stdio;

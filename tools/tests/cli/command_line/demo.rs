@@ -71,9 +71,10 @@ fn demo_of_a_cluster_loses_nothing_when_leaders_fail() {
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "a folder was left behind");
 }
 
-/// With the planted defect, events are acknowledged before other brokers have them. They are lost with their leader, and the
-/// demo must report that. If a paused leader has committed events that it has not acknowledged yet, it refuses to truncate them
-/// and the demo ends without a loss. That is common on a busy machine, so the defect gets many attempts.
+/// With the planted defect, events are acknowledged before other brokers have them. They are lost
+/// with their leader, and the demo must report that. If a paused leader has committed events that
+/// it has not acknowledged yet, it refuses to truncate them and the demo ends without a loss. That
+/// is common on a busy machine, so the defect gets many attempts.
 #[cfg(feature = "defects")]
 #[test]
 #[ignore = "slow: runs real processes"]

@@ -1,4 +1,5 @@
-//! The input of `thalweg produce`: files from different systems, records as `consume` prints them, and signals while reading.
+//! The input of `thalweg produce`: files from different systems, records as `consume` prints them,
+//! and signals while reading.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -44,7 +45,8 @@ fn files_of_other_systems_give_the_same_records() {
     broker.run(&["produce", "events", "--file", path]).failed(1, &["events.txt", "spreadsheet"]);
 }
 
-/// Text in other encodings and files such as images are refused. Lines of binary data are published, with a warning.
+/// Text in other encodings and files such as images are refused. Lines of binary data are
+/// published, with a warning.
 #[test]
 fn text_in_other_encodings_is_never_stored_silently() {
     let (folder, broker) = broker();

@@ -1,4 +1,5 @@
-//! `thalweg log` shows key indexes, and tells an index that a broker rebuilds from an index that would hide records.
+//! `thalweg log` shows key indexes, and tells an index that a broker rebuilds from an index that
+//! would hide records.
 
 use std::fs;
 

@@ -1,4 +1,5 @@
-//! `thalweg log`: prints all files of a stopped broker, and finds planted damage with its exact range.
+//! `thalweg log`: prints all files of a stopped broker, and finds planted damage with its exact
+//! range.
 
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -246,8 +247,8 @@ fn kafka_folder_is_read_and_may_have_gaps() {
     for (place, segment) in segments.iter().enumerate() {
         for extension in ["log", "index", "timeindex"] {
             let file = segment.with_extension(extension);
-            // In Kafka's logs, compaction may remove a whole segment, and the index of an active segment is longer than its
-            // entries.
+            // In Kafka's logs, compaction may remove a whole segment, and the index of an active
+            // segment is longer than its entries.
             if place != 1 && file.exists() {
                 let copy = kafka.join(file.file_name().unwrap());
                 std::fs::copy(&file, &copy).unwrap();
@@ -261,7 +262,8 @@ fn kafka_folder_is_read_and_may_have_gaps() {
     assert_eq!(sum["partitions"][0]["segments"].as_u64().unwrap(), segments.len() as u64 - 1);
     let dumped = run(thalweg().args(["log", "dump", "--output", "json"]).arg(&kafka), b"").good();
     assert!(dumped.json_lines().iter().any(|it| it["kind"] == "batch"));
-    // Plant three errors: a timestamp above those of all batches so far, an offset without a batch, and half an entry.
+    // Plant three errors: a timestamp above those of all batches so far, an offset without a batch,
+    // and half an entry.
     let times = kafka.join(segments[2].with_extension("timeindex").file_name().unwrap());
     let good = std::fs::read(&times).unwrap();
     for (position, byte, expected) in [(7, good[7] ^ 1, "1 entries"), (8, 0x7f, "point at no")] {

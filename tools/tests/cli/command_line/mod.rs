@@ -1,5 +1,6 @@
-//! Runs every command against a real broker process. Checks exit codes (0 success, 1 failed operation, 2 wrong usage), error
-//! messages, JSON output, signals, and the detection of damaged files.
+//! Runs every command against a real broker process. Checks exit codes (0 success, 1 failed
+//! operation, 2 wrong usage), error messages, JSON output, signals, and the detection of damaged
+//! files.
 
 mod apply;
 mod cluster;

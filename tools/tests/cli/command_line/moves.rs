@@ -7,8 +7,8 @@ use thalweg_harness::{Broker, run, until_blocking};
 use super::broker;
 use super::json_output::check_fields;
 
-/// Brokers 1 and 2, of which the first is the controller and the only voter. The topic `events` has two partitions, each with
-/// one replica, on broker 1, and three records in all.
+/// Brokers 1 and 2, of which the first is the controller and the only voter. The topic `events` has
+/// two partitions, each with one replica, on broker 1, and three records in all.
 pub fn two_brokers() -> (TempDir, Broker, Broker) {
     let (folder, first) = broker();
     good(&first, "topic create events -p 2 -r 1");
@@ -35,7 +35,8 @@ fn fails(broker: &Broker, line: &str, code: i32, texts: &[&str]) {
     broker.run(&words(line)).failed(code, texts);
 }
 
-/// Waits until a field of the partitions of `events` has these values. The broker that answers may be a moment behind.
+/// Waits until a field of the partitions of `events` has these values. The broker that answers may
+/// be a moment behind.
 pub fn until_partitions(broker: &Broker, field: &str, expected: &Value) {
     until_blocking(&format!("{field} is {expected}"), || {
         let topic = json(broker, "topic describe events");

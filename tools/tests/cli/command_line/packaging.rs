@@ -1,4 +1,5 @@
-//! The parts of the program that the packages rely on: man pages, messages to systemd, and the service's settings.
+//! The parts of the program that the packages rely on: man pages, messages to systemd, and the
+//! service's settings.
 
 use std::os::unix::net::UnixDatagram;
 

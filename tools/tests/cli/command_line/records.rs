@@ -1,4 +1,5 @@
-//! `thalweg produce` and `thalweg consume`: keys, timestamps, headers, codecs, formats, and the range to read.
+//! `thalweg produce` and `thalweg consume`: keys, timestamps, headers, codecs, formats, and the
+//! range to read.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
@@ -226,7 +227,8 @@ fn last_records_are_selected_by_time() {
     assert_eq!(lines.by_ref().take(3).collect::<Vec<_>>(), ["0/0", "1/0", "0/1"]);
     produce(&broker, &["--partition", "2"], b"new\n").good();
     assert_eq!(lines.next().as_deref(), Some("2/1"));
-    // No more records arrive, so the command must detect by itself that the reader of its output is gone.
+    // No more records arrive, so the command must detect by itself that the reader of its output is
+    // gone.
     drop(lines);
     assert!(wait(&mut follow).success());
 }

@@ -1,4 +1,5 @@
-//! The commands with which an orchestrator stops and retires brokers: `cluster check --stop self` and `cluster retire`.
+//! The commands with which an orchestrator stops and retires brokers: `cluster check --stop self`
+//! and `cluster retire`.
 
 use serde_json::json;
 use thalweg_harness::{Broker, run};

@@ -36,7 +36,8 @@ fn all_invalid_settings_are_named() {
         .failed(2, &["THALWEG_NODE_IDD", "node_id"]);
 }
 
-/// The broker applies the values, as Kafka does: its log must say that records are deleted after minutes.
+/// The broker applies the values, as Kafka does: its log must say that records are deleted after
+/// minutes.
 #[test]
 fn seconds_instead_of_milliseconds_are_logged() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,5 +1,6 @@
-//! Tests consumer groups with real processes: several `thalweg consume --group` share a topic, the figures of `thalweg group
-//! describe` are compared with the printed records, and offsets are reset.
+//! Tests consumer groups with real processes: several `thalweg consume --group` share a topic, the
+//! figures of `thalweg group describe` are compared with the printed records, and offsets are
+//! reset.
 
 mod outage;
 mod patterns;
@@ -15,7 +16,8 @@ pub use crate::command_line::{EARTHQUAKES, broker};
 
 pub const EVENTS: usize = 1_707;
 
-/// A broker with the earthquakes in three partitions, each record with the time of its earthquake as timestamp.
+/// A broker with the earthquakes in three partitions, each record with the time of its earthquake
+/// as timestamp.
 pub fn broker_with_earthquakes() -> (TempDir, Broker) {
     let (folder, broker) = broker();
     broker.run(&["topic", "create", "earthquakes", "-p", "3"]).good();

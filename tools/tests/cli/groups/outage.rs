@@ -1,5 +1,5 @@
-//! Commands that follow a topic soon report that the broker is down. Otherwise an outage would look like a topic without new
-//! records.
+//! Commands that follow a topic soon report that the broker is down. Otherwise an outage would look
+//! like a topic without new records.
 
 use rustix::process::Signal;
 use thalweg_harness::member::Member;
@@ -22,7 +22,8 @@ fn consumers_report_stopped_broker() {
     let is_told = |line: &String| line.contains("still trying after 2 s: nobody listens on");
     for reader in &readers {
         reader.wait_for("the outage", |said| said.err.iter().any(is_told));
-        // The outage is reported once, as a sentence, and not again as a log line of the client library.
+        // The outage is reported once, as a sentence, and not again as a log line of the client
+        // library.
         assert!(!reader.output().err.iter().any(|line| line.contains("thalweg_client")));
     }
 }

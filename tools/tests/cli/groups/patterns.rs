@@ -22,7 +22,8 @@ fn pattern_includes_later_topics() {
     topic(&broker, "orders.eu", "one\n");
     topic(&broker, "payments", "no\n");
     let all = follow(&broker, &["--group", "all", "--format", "json"]);
-    // Starts at the end of existing topics, but reads topics that are created later from their first record.
+    // Starts at the end of existing topics, but reads topics that are created later from their
+    // first record.
     let new = follow(&broker, &["--group", "new", "--from", "end", "--format", "%t %v"]);
     all.wait_for("the first", |said| said.out.len() == 1);
     new.wait_for("places", |said| {

@@ -1,5 +1,5 @@
-//! `thalweg group reset` sets offsets, also by the timestamps of records. Without `--execute` it changes nothing. If a reset
-//! is refused, the message names the members that prevent it.
+//! `thalweg group reset` sets offsets, also by the timestamps of records. Without `--execute` it
+//! changes nothing. If a reset is refused, the message names the members that prevent it.
 
 use thalweg_harness::Broker;
 use thalweg_harness::ask::describe;
@@ -146,8 +146,8 @@ fn reset_with_active_members_is_refused() {
     assert!(broker.run(&["group", "list"]).good().stderr.contains("there are no groups yet"));
 }
 
-/// Regression: the offsets of a deleted topic, which are kept for a while, were exported without its name and made every
-/// reset fail.
+/// Regression: the offsets of a deleted topic, which are kept for a while, were exported without
+/// its name and made every reset fail.
 #[test]
 fn offsets_of_deleted_topic_are_left_out() {
     let (folder, broker) = broker();
@@ -169,7 +169,8 @@ fn offsets_of_deleted_topic_are_left_out() {
     assert_eq!(committed(&broker, "g"), [Some(2)]);
 }
 
-/// Regression: partitions that were added while a group was down were missing, so their lag was shown as 0.
+/// Regression: partitions that were added while a group was down were missing, so their lag was
+/// shown as 0.
 #[test]
 fn added_partitions_are_read_and_reset() {
     let (_folder, broker) = broker();

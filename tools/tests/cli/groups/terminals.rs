@@ -1,4 +1,5 @@
-//! Three members share the partitions of a topic. When one ends, its partition moves, and the figures remain correct.
+//! Three members share the partitions of a topic. When one ends, its partition moves, and the
+//! figures remain correct.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,8 @@ use tokio::time::Instant;
 
 use super::{EVENTS, broker_with_earthquakes, publish};
 
-/// Options with a session timeout longer than any test, so that partitions can move only because a member releases them.
+/// Options with a session timeout longer than any test, so that partitions can move only because a
+/// member releases them.
 const LONG: [&str; 4] = ["--session-timeout", "10min", "--format", "%p %o %T"];
 
 /// Polls until each of these members owns the expected number of partitions.
@@ -51,7 +53,8 @@ fn members_share_partitions_and_lag_is_correct() {
         read >= 2 * EVENTS
     });
 
-    // After SIGINT, the partition gets a new owner at once, although the session would last for minutes.
+    // After SIGINT, the partition gets a new owner at once, although the session would last for
+    // minutes.
     assert_eq!(third.interrupt().code(), Some(0), "{:?}", third.output().err);
     let described = describe(&broker, "g");
     assert!(!described.to_string().contains(&ids[2]), "it has left: {described}");
@@ -108,7 +111,8 @@ fn by_hand(broker: &Broker, read: &BTreeSet<[i64; 3]>) {
         assert_eq!(it["committed"], count(&mut read.iter()), "{it}");
         assert_eq!(it["log_end"], count(&mut all.iter()), "{it}");
         assert_eq!(it["lag_records"], count(&mut unread.iter()), "{it}");
-        // The age of the next record, computed from its timestamp. All partitions must use the same current time.
+        // The age of the next record, computed from its timestamp. All partitions must use the same
+        // current time.
         let next = unread.iter().find(|line| line[0] == partition).unwrap();
         clocks.insert(it["lag_ms"].as_i64().unwrap() + next[2]);
     }

@@ -47,7 +47,8 @@ impl Worker {
         self.runtime.block_on(self.queue.heartbeat("worker", MemberEpoch::JOIN)).unwrap();
     }
 
-    /// The first letter of each value is its key. The timestamps are old, so that no diagnosis takes the records for recent.
+    /// The first letter of each value is its key. The timestamps are old, so that no diagnosis
+    /// takes the records for recent.
     pub fn publish(&self, topic: &str, values: &[&str]) {
         self.runtime.block_on(async {
             let producer = self.client.producer().build().await.unwrap();

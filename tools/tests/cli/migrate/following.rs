@@ -1,4 +1,5 @@
-//! A copier that runs: it follows every change, until its topic is promoted or its source is another cluster.
+//! A copier that runs: it follows every change, until its topic is promoted or its source is
+//! another cluster.
 
 use std::net::TcpListener;
 

@@ -1,4 +1,5 @@
-//! The source changes while no copier runs. Neither the next copier nor a promotion may lose records or offsets over that.
+//! The source changes while no copier runs. Neither the next copier nor a promotion may lose
+//! records or offsets over that.
 
 use thalweg_harness::until_blocking;
 

@@ -1,5 +1,6 @@
-//! `thalweg migrate` from one broker process into another, through Kafka's protocol: the cut-over, a following copier, bad
-//! input, sources that contradict their mirrors, rights, tiered mirrors and schemas.
+//! `thalweg migrate` from one broker process into another, through Kafka's protocol: the cut-over,
+//! a following copier, bad input, sources that contradict their mirrors, rights, tiered mirrors and
+//! schemas.
 
 mod access;
 mod accounting;

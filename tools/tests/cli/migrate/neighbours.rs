@@ -1,4 +1,5 @@
-//! Mirrors where other features meet them: the schema registry, and tiered storage with a queue or with compaction.
+//! Mirrors where other features meet them: the schema registry, and tiered storage with a queue or
+//! with compaction.
 
 use serde_json::json;
 use thalweg_harness::{Broker, Ran, until_blocking};

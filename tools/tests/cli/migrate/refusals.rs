@@ -1,4 +1,5 @@
-//! Bad input, and sources that contradict their mirrors. Each message names the cause, and other topics go on.
+//! Bad input, and sources that contradict their mirrors. Each message names the cause, and other
+//! topics go on.
 
 use serde_json::json;
 use thalweg_harness::until_blocking;

@@ -1,4 +1,5 @@
-//! The choices of copiers and the promotions are stored in the target, so they outlast every process.
+//! The choices of copiers and the promotions are stored in the target, so they outlast every
+//! process.
 
 use serde_json::json;
 

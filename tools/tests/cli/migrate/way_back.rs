@@ -1,4 +1,5 @@
-//! The offsets for the way back. A producer plays the part of MirrorMaker; `make migrate` runs the real program.
+//! The offsets for the way back. A producer plays the part of MirrorMaker; `make migrate` runs the
+//! real program.
 
 use thalweg_harness::until_blocking;
 

@@ -10,7 +10,8 @@ use crate::command_line::json_output::check_fields;
 /// A time of delivery in microseconds.
 const FAR: &str = "thalweg.deliver.at=1800000000000000";
 
-/// An ordered queue in which the job at offset 0 blocks two further jobs of key `a`, and the job of key `b` is due in an hour.
+/// An ordered queue in which the job at offset 0 blocks two further jobs of key `a`, and the job of
+/// key `b` is due in an hour.
 pub(super) fn stuck() -> (tempfile::TempDir, Broker) {
     let (folder, broker) = started("--ordered --lock 1h", "");
     let produce = |options: &[&str], lines: &str| {

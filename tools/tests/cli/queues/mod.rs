@@ -1,4 +1,5 @@
-//! Queues as their users reach them: the commands of `queue`, `work`, delays, the HTTP routes, and the client's `Worker`.
+//! Queues as their users reach them: the commands of `queue`, `work`, delays, the HTTP routes, and
+//! the client's `Worker`.
 
 mod commands;
 mod http;
@@ -21,7 +22,8 @@ fn broker() -> (TempDir, Broker) {
     (folder, broker)
 }
 
-/// A broker with the queue `mail` on the topic `jobs`, which has a record for each line `KEY:VALUE`.
+/// A broker with the queue `mail` on the topic `jobs`, which has a record for each line
+/// `KEY:VALUE`.
 fn started(options: &str, lines: &str) -> (TempDir, Broker) {
     let (folder, broker) = broker();
     run(&broker, "topic create jobs --partitions 1").good();

@@ -13,7 +13,8 @@ use tokio::sync::Notify;
 use super::{acknowledge, await_lag, json_of, receive, run, started, take, work};
 use crate::command_line::json_output::check_fields;
 
-/// A queue in which the jobs with the values from 0 to below `count` are dead, and have their letters at the same offsets.
+/// A queue in which the jobs with the values from 0 to below `count` are dead, and have their
+/// letters at the same offsets.
 pub(super) fn with_dead_jobs(count: usize) -> (TempDir, Broker) {
     let mut lines = String::new();
     for number in 0..count {

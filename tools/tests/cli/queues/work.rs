@@ -1,4 +1,5 @@
-//! `thalweg work`: exit codes, input and environment, schemas, signals, lost locks, outages and warnings.
+//! `thalweg work`: exit codes, input and environment, schemas, signals, lost locks, outages and
+//! warnings.
 
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
@@ -120,7 +121,8 @@ fn first_signal_waits_and_second_terminates() {
 
 #[test]
 fn lost_lock_terminates_the_command() {
-    // On a slow machine a lock may end before the command has set its trap. Then a later attempt counts.
+    // On a slow machine a lock may end before the command has set its trap. Then a later attempt
+    // counts.
     let options =
         "--lock 2s --attempts 0 --backoff 0 --config share.renew.acknowledge.enable=false";
     let (_folder, broker) = started(options, "a:1\n");
@@ -234,7 +236,8 @@ fn command_of_a_killed_worker_reads_its_whole_job() {
     assert_eq!(std::fs::read_to_string(read).unwrap().trim(), "500000");
 }
 
-/// Publishes a job with these headers, and returns the command's variables for them, and the worker's messages.
+/// Publishes a job with these headers, and returns the command's variables for them, and the
+/// worker's messages.
 fn header_variables(broker: &Broker, headers: &[(&str, Option<&[u8]>)]) -> (Vec<String>, String) {
     let header =
         |(name, value): &(&str, Option<&[u8]>)| json!([name, value.map(|it| STANDARD.encode(it))]);

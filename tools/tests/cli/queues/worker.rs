@@ -87,7 +87,8 @@ async fn lock_is_renewed_up_to_the_limit() {
     let client = broker.client();
     create(&client, 1, &[(LOCK, "6000")]).await;
     send(&client, "jobs", 1, 1).await;
-    // The first renewal suffices, and may be late by the whole rest of the lock. Other delays only add to the measured time.
+    // The first renewal suffices, and may be late by the whole rest of the lock. Other delays only
+    // add to the measured time.
     let began = tokio::time::Instant::now();
     let mut first = start(client.worker("mail").renew_for(Duration::from_secs(6))).await;
     let hanging = next(&mut first).await;

@@ -1,5 +1,5 @@
-//! The store of tiered topics as operators reach it: `thalweg remote`, `topic describe`, HTTP and the console, also with stores
-//! that are wrong, damaged or down.
+//! The store of tiered topics as operators reach it: `thalweg remote`, `topic describe`, HTTP and
+//! the console, also with stores that are wrong, damaged or down.
 
 mod attach;
 mod bad_stores;

@@ -1,5 +1,5 @@
-//! The drill, and each way back from a disaster. `make real-stores` runs these tests against real servers; otherwise they use
-//! the mock of S3.
+//! The drill, and each way back from a disaster. `make real-stores` runs these tests against real
+//! servers; otherwise they use the mock of S3.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

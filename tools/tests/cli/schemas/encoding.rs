@@ -1,4 +1,5 @@
-//! Printed records keep their types when they are encoded anew, and the cells of CSV get theirs from the schema.
+//! Printed records keep their types when they are encoded anew, and the cells of CSV get theirs
+//! from the schema.
 
 use serde_json::{Value, json};
 

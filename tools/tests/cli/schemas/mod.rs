@@ -1,5 +1,5 @@
-//! The cluster's own schema registry, through the tools: `thalweg schema`, producing and decoding, the console, backups and
-//! the import.
+//! The cluster's own schema registry, through the tools: `thalweg schema`, producing and decoding,
+//! the console, backups and the import.
 
 mod backup;
 mod commands;

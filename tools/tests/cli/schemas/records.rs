@@ -15,7 +15,8 @@ fn stored(site: &Site, topic: &str) -> String {
     site.run(&format!("consume {topic} --encoding base64 --format %k:%v:%h")).good().stdout
 }
 
-/// A line with the value of a file's second Protobuf message, whose indexes move to a header with the guid of this version.
+/// A line with the value of a file's second Protobuf message, whose indexes move to a header with
+/// the guid of this version.
 fn with_guid(version: &Value, value: &[u8]) -> String {
     let (indexes, payload) = value[5..].split_at(2);
     let guid: Uuid = version["guid"].as_str().unwrap().parse().unwrap();

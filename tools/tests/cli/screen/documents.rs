@@ -1,5 +1,5 @@
-//! The screens in `docs/operating/` must match real ones, which are captured here while records are published and two
-//! members read them. Only numbers may differ. `BLESS=1` updates the document.
+//! The screens in `docs/operating/` must match real ones, which are captured here while records are
+//! published and two members read them. Only numbers may differ. `BLESS=1` updates the document.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,7 +44,8 @@ fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().filter(|word| !UNITS.contains(word)).map(sign).collect()
 }
 
-/// The shape of a word, which does not depend on numbers, nor on the partition after a topic's name, which is random.
+/// The shape of a word, which does not depend on numbers, nor on the partition after a topic's
+/// name, which is random.
 fn sign(word: &str) -> &str {
     let unsigned = word.trim_start_matches(['+', '-']);
     let is_id = word.len() == 8 && word.chars().all(|one| one.is_ascii_hexdigit());
@@ -54,8 +55,8 @@ fn sign(word: &str) -> &str {
     word.split_once(':').map_or(word, |(name, _)| name)
 }
 
-/// Whether this screen matches the document. It does not while it is still being drawn or the group is rebalancing. With
-/// `BLESS=1`, any screen matches.
+/// Whether this screen matches the document. It does not while it is still being drawn or the group
+/// is rebalancing. With `BLESS=1`, any screen matches.
 fn is_shown(name: &str, screen: &str) -> bool {
     let text = std::fs::read_to_string(document(name)).unwrap();
     std::env::var_os("BLESS").is_some() || shape(&shown(&text, name)) == shape(&compact(screen))

@@ -1,5 +1,5 @@
-//! Runs `thalweg top` in a pseudo-terminal of 80 columns and 24 lines, presses keys, and reads the resulting screen, while
-//! the broker is running, killed and restarted.
+//! Runs `thalweg top` in a pseudo-terminal of 80 columns and 24 lines, presses keys, and reads the
+//! resulting screen, while the broker is running, killed and restarted.
 
 mod colours;
 mod documents;
@@ -122,8 +122,8 @@ fn group_page_shows_partitions_of_members() {
     // A screen may arrive in several parts.
     let parts = ["MEMBER", "HEARTBEAT", "thalweg-cli", "127.0.0.1"];
     top.until("owners", |screen| both(screen) && parts.iter().all(|part| screen.contains(part)));
-    // The partitions of an absent static member are reserved for it. Only a member that leaves for good gives them to the
-    // other.
+    // The partitions of an absent static member are reserved for it. Only a member that leaves for
+    // good gives them to the other.
     assert_eq!(south.interrupt().code(), Some(0));
     top.press("q");
     assert_eq!(top.end(), 0);

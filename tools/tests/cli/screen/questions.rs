@@ -1,4 +1,5 @@
-//! Commands ask on a terminal before they delete records, break the order of a queue, or change a data folder.
+//! Commands ask on a terminal before they delete records, break the order of a queue, or change a
+//! data folder.
 
 use serde_json::json;
 use thalweg_harness::{Broker, run, thalweg};

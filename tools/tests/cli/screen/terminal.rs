@@ -19,7 +19,8 @@ const COLUMNS: NonZero<u16> = NonZero::new(80).unwrap();
 pub struct Terminal {
     child: Child,
     keys: File,
-    /// The program's side of the terminal, kept open to check its modes after the program has ended.
+    /// The program's side of the terminal, kept open to check its modes after the program has
+    /// ended.
     inner: File,
     output: Receiver<Vec<u8>>,
     screen: vt100::Parser,
@@ -78,8 +79,8 @@ impl Terminal {
         }
     }
 
-    /// All output until the program ends, split at the program's own line ends, so that a line may be wider than the
-    /// terminal.
+    /// All output until the program ends, split at the program's own line ends, so that a line may
+    /// be wider than the terminal.
     pub fn lines(mut self) -> Vec<String> {
         let size = |number| NonZero::new(number).unwrap();
         self.screen.screen_mut().set_size(size(300), size(400));
@@ -94,7 +95,8 @@ impl Terminal {
         screen.lines().map(str::to_owned).collect()
     }
 
-    /// Changes the size, like resizing a window. The program has no session of its own, so the test has to send the signal.
+    /// Changes the size, like resizing a window. The program has no session of its own, so the test
+    /// has to send the signal.
     pub fn resize(&mut self, lines: u16, columns: u16) {
         let size = Winsize { ws_row: lines, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
         tcsetwinsize(&self.keys, size).unwrap();

@@ -1,4 +1,5 @@
-//! The commands in `docs/operating/backing-up.md` and `docs/operating/restoring.md`, beside a running original.
+//! The commands in `docs/operating/backing-up.md` and `docs/operating/restoring.md`, beside a
+//! running original.
 
 use thalweg_harness::ClosedPort;
 

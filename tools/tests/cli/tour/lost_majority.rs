@@ -1,4 +1,5 @@
-//! The commands in `docs/troubleshoot/lost-majority.md`, on a cluster that has lost two of its three brokers.
+//! The commands in `docs/troubleshoot/lost-majority.md`, on a cluster that has lost two of its
+//! three brokers.
 
 use super::page::Script;
 

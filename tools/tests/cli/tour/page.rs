@@ -33,7 +33,8 @@ pub struct Script {
 }
 
 impl Script {
-    /// Starts brokers in the folders `data-1` and so on, as the jobs `%1` and so on, and fills the topic `events`.
+    /// Starts brokers in the folders `data-1` and so on, as the jobs `%1` and so on, and fills the
+    /// topic `events`.
     pub fn with_brokers(brokers: u16, options_of_first: &str) -> Self {
         let first = format!("127.0.0.1:{FIRST_PORT}");
         let mut script = Self { steps: Vec::new(), running: 0 };
@@ -53,8 +54,8 @@ impl Script {
         script
     }
 
-    /// Adds a command. If it starts a broker, the script waits until that broker is online, and keeps its process id in
-    /// `$last_broker`.
+    /// Adds a command. If it starts a broker, the script waits until that broker is online, and
+    /// keeps its process id in `$last_broker`.
     pub fn add(&mut self, command: &str) {
         let Some(serve) = command.strip_suffix(" &") else {
             // Some of these commands would wait for a day.

@@ -23,7 +23,8 @@ announced() {
 }
 ";
 
-/// A shell in the situation of a reader after the build: in a folder that contains `tools`, with `thalweg` in the path.
+/// A shell in the situation of a reader after the build: in a folder that contains `tools`, with
+/// `thalweg` in the path.
 pub struct Shell {
     folder: TempDir,
     variables: Vec<(String, String)>,

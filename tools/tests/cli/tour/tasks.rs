@@ -18,7 +18,8 @@ fn column(rows: &Value, field: &str) -> Vec<i64> {
     rows.as_array().unwrap().iter().map(|row| row[field].as_i64().unwrap()).collect()
 }
 
-/// Checks that exactly these brokers exist, and that each partition of `events` has three of them in sync.
+/// Checks that exactly these brokers exist, and that each partition of `events` has three of them
+/// in sync.
 #[track_caller]
 fn check_members(printed: &Printed, brokers: &[i64]) {
     assert_eq!(column(&printed.json(STATUS)["brokers"], "broker"), brokers, "{printed:#?}");

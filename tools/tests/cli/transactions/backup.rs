@@ -11,7 +11,8 @@ use thalweg_harness::{Broker, run, runtime, thalweg, until_async};
 
 use super::{OpenProduce, abort, commit, consumed, consumed_uncommitted, json, line, started};
 
-/// Makes or updates the backup in `folder`, and starts a restored broker with the data folder `name`.
+/// Makes or updates the backup in `folder`, and starts a restored broker with the data folder
+/// `name`.
 fn restored(broker: &Broker, folder: &Path, name: &str, options: &[&str]) -> Broker {
     let (backup, data) = (folder.join("backup"), folder.join(name));
     broker.run(&[&["backup", "create", backup.to_str().unwrap()], options].concat()).good();

@@ -1,4 +1,5 @@
-//! `thalweg log` shows markers and aborted indexes, and finds an index that contradicts the markers.
+//! `thalweg log` shows markers and aborted indexes, and finds an index that contradicts the
+//! markers.
 
 use std::path::{Path, PathBuf};
 
@@ -17,7 +18,8 @@ fn log(command: &str, path: &Path) -> Ran {
     run(thalweg().args(["log", command, "--output", "json"]).arg(path), b"")
 }
 
-/// The data of a stopped broker with a committed, an aborted and an open transaction, and the path of its aborted index.
+/// The data of a stopped broker with a committed, an aborted and an open transaction, and the path
+/// of its aborted index.
 fn stopped() -> (TempDir, PathBuf) {
     let (folder, mut broker) = started();
     commit(&broker, "import", "one");

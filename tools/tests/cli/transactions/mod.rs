@@ -1,5 +1,5 @@
-//! Transactions on the command line, against a real broker process: writing and reading them, finding and aborting an open
-//! transaction, their files, and backups.
+//! Transactions on the command line, against a real broker process: writing and reading them,
+//! finding and aborting an open transaction, their files, and backups.
 
 mod backup;
 mod commands;
@@ -36,7 +36,8 @@ fn consumed_uncommitted(broker: &Broker) -> String {
     line(broker, "consume events --isolation read_uncommitted").good().stdout
 }
 
-/// Commits one value to `events`, and waits until it can be read: the marker follows the acknowledgement.
+/// Commits one value to `events`, and waits until it can be read: the marker follows the
+/// acknowledgement.
 fn commit(broker: &Broker, id: &str, value: &str) {
     broker.run_with(&["produce", "events", "--transaction", id], value.as_bytes()).good();
     until_blocking("the marker is written", || consumed(broker).contains(value));

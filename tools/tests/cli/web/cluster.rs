@@ -1,4 +1,5 @@
-//! The routes that show the cluster answer as the commands do, and every route has only the rights of its caller.
+//! The routes that show the cluster answer as the commands do, and every route has only the rights
+//! of its caller.
 
 use serde_json::{Value, json};
 

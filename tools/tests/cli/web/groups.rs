@@ -1,4 +1,5 @@
-//! The routes for groups and their offsets answer as the commands do, and never move a group that has members.
+//! The routes for groups and their offsets answer as the commands do, and never move a group that
+//! has members.
 
 use serde_json::{Value, json};
 use tempfile::TempDir;

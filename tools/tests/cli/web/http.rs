@@ -1,4 +1,5 @@
-//! A blocking HTTP client that sends any bytes, follows no redirect, and notices an aborted transfer.
+//! A blocking HTTP client that sends any bytes, follows no redirect, and notices an aborted
+//! transfer.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -278,7 +279,8 @@ impl Reply {
         self
     }
 
-    /// Asserts the status, and that the body contains each text, either as it is or as a part of a JSON error's message.
+    /// Asserts the status, and that the body contains each text, either as it is or as a part of a
+    /// JSON error's message.
     #[track_caller]
     pub fn failed(self, status: u16, texts: &[&str]) -> Self {
         let body = self.text();

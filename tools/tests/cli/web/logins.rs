@@ -161,7 +161,8 @@ fn token_logs_in_and_anonymous_callers_keep_their_rights() {
     assert_eq!(https.get(ORDERS).good().json_lines().len(), 1);
 }
 
-/// As in containers, the address of each broker's first listener cannot be reached from the brokers.
+/// As in containers, the address of each broker's first listener cannot be reached from the
+/// brokers.
 #[test]
 #[ignore = "slow: runs real processes"]
 fn one_broker_serves_a_cluster_with_mutual_tls() {

@@ -1,4 +1,5 @@
-//! The schema registry over HTTP: below `/registry`, and on its own port. Every error has Confluent's form.
+//! The schema registry over HTTP: below `/registry`, and on its own port. Every error has
+//! Confluent's form.
 
 use serde_json::{Value, json};
 use thalweg_harness::{Broker, ClosedPort, TokenSigner};
@@ -19,7 +20,8 @@ fn assert_error(reply: Reply, code: u16, text: &str) -> Reply {
     reply
 }
 
-/// Starts a broker with this `http_api`. Returns the clients of its HTTP port and of the registry's port.
+/// Starts a broker with this `http_api`. Returns the clients of its HTTP port and of the registry's
+/// port.
 fn start(folder: &tempfile::TempDir, http_api: &str) -> (Broker, Http, Http) {
     let port = ClosedPort::reserve();
     let settings =

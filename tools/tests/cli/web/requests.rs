@@ -1,4 +1,5 @@
-//! The treatment that all routes share: malformed requests, the OpenAPI document, the log and the metrics.
+//! The treatment that all routes share: malformed requests, the OpenAPI document, the log and the
+//! metrics.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Records with a schema appear as JSON in `consume`, `find`, the API and the console, with a stand-in for the registry.
+//! Records with a schema appear as JSON in `consume`, `find`, the API and the console, with a
+//! stand-in for the registry.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -25,10 +25,12 @@ use crate::stored;
 /// The pause between two runs.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// The timeouts of the runs, in turn. The first outlasts the faults, and with the second a run may fail halfway.
+/// The timeouts of the runs, in turn. The first outlasts the faults, and with the second a run may
+/// fail halfway.
 const TIMEOUTS: [&str; 2] = ["30s", "1s"];
 
-/// A run recommends these options if the cluster has lost records, or has damaged records. No fault may cause that.
+/// A run recommends these options if the cluster has lost records, or has damaged records. No fault
+/// may cause that.
 const LOSS_HINTS: [&str; 2] = ["--prune", "--skip-damaged"];
 
 const GROUPS: [&str; 5] =
@@ -109,8 +111,8 @@ async fn repeat(
 }
 
 impl Backup {
-    /// Restores the backup without the store, and checks its records, offsets, schemas and users. `compacted` is the history
-    /// of the compacted topic.
+    /// Restores the backup without the store, and checks its records, offsets, schemas and users.
+    /// `compacted` is the history of the compacted topic.
     pub async fn check(&self, cluster: &Cluster, users: &Users, compacted: &Journal) {
         let data = cluster.folder().join("restored");
         let manifest = restore(&self.folder, &data, &["--without-tiering"]);

@@ -1,4 +1,5 @@
-//! Flips a bit in a committed batch on the disk of a stopped broker, and sees that the batch is repaired.
+//! Flips a bit in a committed batch on the disk of a stopped broker, and sees that the batch is
+//! repaired.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -37,7 +38,8 @@ struct Batch {
 }
 
 impl Flip {
-    /// Flips a bit in a batch that begins below `committed_end`. Returns `None` if the replica has no such batch.
+    /// Flips a bit in a batch that begins below `committed_end`. Returns `None` if the replica has
+    /// no such batch.
     pub fn make(
         data: &Path,
         partition: TopicPartition,
@@ -59,7 +61,8 @@ impl Flip {
         Some(Self { partition, offset: batch.offset, byte, folder, original })
     }
 
-    /// Whether the replica has the original batch again, or its local retention has deleted the batch.
+    /// Whether the replica has the original batch again, or its local retention has deleted the
+    /// batch.
     pub fn is_repaired(&self) -> bool {
         let has_original = |content: &[u8]| {
             let is_original = |it: Batch| content[it.position..][..it.bytes] == self.original;
@@ -83,7 +86,8 @@ fn folder_of(data: &Path, partition: TopicPartition) -> Option<PathBuf> {
     std::fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path()).find(is_wanted)
 }
 
-/// The segments of a log with their contents, in order. A running broker may remove files at any time.
+/// The segments of a log with their contents, in order. A running broker may remove files at any
+/// time.
 fn segments(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let paths = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|it| it.path());
     let paths = paths.filter(|path| path.extension().is_some_and(|ending| ending == "log"));

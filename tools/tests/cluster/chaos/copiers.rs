@@ -1,7 +1,8 @@
-//! Transactional producers that copy a topic exactly once, and a consumer that follows their output.
+//! Transactional producers that copy a topic exactly once, and a consumer that follows their
+//! output.
 //!
-//! Most transactions commit. Some abort after their records are stored, and some are fenced by a new instance of their
-//! transactional id. The input offsets are committed in the transactions.
+//! Most transactions commit. Some abort after their records are stored, and some are fenced by a
+//! new instance of their transactional id. The input offsets are committed in the transactions.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -53,7 +54,8 @@ enum Ending {
 }
 
 impl Ending {
-    /// The ending of a copier's transaction with this number. Each kind occurs early, so that short runs have them all.
+    /// The ending of a copier's transaction with this number. Each kind occurs early, so that short
+    /// runs have them all.
     const fn of(number: u64) -> Self {
         match (number % 100, number % 5) {
             (3, _) => Self::Fence,
@@ -107,7 +109,8 @@ impl Copiers {
         self.ended.committed.load(Ordering::Relaxed)
     }
 
-    /// Waits until the whole input is copied and no transaction is open. Call it after the writers have finished.
+    /// Waits until the whole input is copied and no transaction is open. Call it after the writers
+    /// have finished.
     pub async fn finish(mut self, client: &Client) {
         let caught_up = timeout(DEADLINE, catch_up(client, GROUP, &[INPUT])).await;
         self.journal.check_troubles();
@@ -268,21 +271,24 @@ impl Copier {
         transaction.commit().await.map(|()| ending)
     }
 
-    /// Adds an input record and its copy to the history. Returns the partition and the value of the copy.
+    /// Adds an input record and its copy to the history. Returns the partition and the value of the
+    /// copy.
     fn note(
         &mut self,
         input: &ConsumedRecord,
         noted: &mut OpenTransaction,
         reader: Reader,
     ) -> (i32, String) {
-        // An abort or a rebalance moves the consumer back. The checker finds skipped input by the transactions instead.
+        // An abort or a rebalance moves the consumer back. The checker finds skipped input by the
+        // transactions instead.
         let at = self.journal.partition(&input.topic, input.partition);
         let begin = Action::Begin { reader, offset: input.offset.get() };
         self.journal.add(at, self.journal.now(), begin);
         self.journal.add_record(reader, input);
         noted.consumed(GROUP, input);
         self.record.number += 1;
-        // Each transaction writes to all partitions, so that the transactions of the copiers interleave.
+        // Each transaction writes to all partitions, so that the transactions of the copiers
+        // interleave.
         let partition = i32::try_from(self.record.number).unwrap() % PARTITIONS;
         drop(noted.send(COPIES, Some(partition), self.record));
         (partition, self.record.value(0..100))

@@ -25,9 +25,11 @@ pub enum Fault {
     Paused,
     /// Data between the broker and the others arrives on one side only. Clients reach all of them.
     OneWay,
-    /// No data arrives from or at the other brokers. Half of the time, clients cannot reach the broker either.
+    /// No data arrives from or at the other brokers. Half of the time, clients cannot reach the
+    /// broker either.
     Isolated,
-    /// Other brokers cannot connect to the broker, and half of the time neither can clients. Its own connections work.
+    /// Other brokers cannot connect to the broker, and half of the time neither can clients. Its
+    /// own connections work.
     BlockedPort,
     FullDisk,
     /// Syncs do not return.
@@ -44,7 +46,8 @@ pub enum Fault {
     CrashWithBit,
     /// All brokers are stopped and started, one after the other, beginning with this one.
     RollingRestart,
-    /// SIGKILL, while the replicas of any broker move to a fourth broker. They move back afterwards.
+    /// SIGKILL, while the replicas of any broker move to a fourth broker. They move back
+    /// afterwards.
     KilledInMoves,
     /// The broker is drained to a fourth broker, which is drained and removed afterwards.
     Drained,
@@ -99,16 +102,19 @@ pub struct Hit {
     pub in_flight: bool,
 }
 
-/// The range from which the length of a fault is chosen, in milliseconds. Some end before the session of the broker does.
+/// The range from which the length of a fault is chosen, in milliseconds. Some end before the
+/// session of the broker does.
 const LENGTH_MS: std::ops::Range<u64> = 300..3_500;
 
-/// How long to wait for a batch in flight. If a broker has lost its leaderships, another one is chosen.
+/// How long to wait for a batch in flight. If a broker has lost its leaderships, another one is
+/// chosen.
 const IN_FLIGHT_WAIT: Duration = Duration::from_secs(10);
 
 /// The range from which the time of a sync on a slow disk is chosen, in milliseconds.
 const SLOW_SYNC_MS: std::ops::Range<i64> = 300..1_000;
 
-/// The length of a slow disk that must be overcome. Writes go on anyway, and the controller reacts only after seconds.
+/// The length of a slow disk that must be overcome. Writes go on anyway, and the controller reacts
+/// only after seconds.
 const SLOW_DISK_LENGTH: Duration = Duration::from_secs(7);
 
 /// The interval between two questions to the brokers.
@@ -156,8 +162,8 @@ impl<'a> Chaos<'a> {
         faults
     }
 
-    /// Makes a broker fail, repairs it, and waits until every partition is written to again. Also returns the longest time
-    /// without writes while two brokers were healthy.
+    /// Makes a broker fail, repairs it, and waits until every partition is written to again. Also
+    /// returns the longest time without writes while two brokers were healthy.
     pub async fn fail(&mut self, plan: Plan, random: &mut Rng) -> (Hit, Duration) {
         let Plan { fault, target, .. } = plan;
         // The promises hold for one damaged disk, with the other two replicas in sync.
@@ -177,7 +183,8 @@ impl<'a> Chaos<'a> {
         };
         self.writers.measure_from_now();
         let injected = self.inject(fault, victim, random).await;
-        // Clients that still reach the broker can go on, or their acknowledgements arrive after the fault.
+        // Clients that still reach the broker can go on, or their acknowledgements arrive after the
+        // fault.
         if random.bool() || is_measured {
             self.cluster.release_acknowledgements();
         }

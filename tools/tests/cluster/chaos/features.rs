@@ -27,7 +27,8 @@ impl Features {
         Self(counts.iter().map(new).collect())
     }
 
-    /// Call this after each fault. Panics if a feature stands still: a later restart of the brokers could hide that.
+    /// Call this after each fault. Panics if a feature stands still: a later restart of the brokers
+    /// could hide that.
     pub fn update(&mut self, counts: &Counts) {
         for (feature, &(_, count)) in self.0.iter_mut().zip(counts) {
             if count > feature.last {

@@ -85,7 +85,8 @@ impl Guest {
         .await;
     }
 
-    /// Waits until the guest is in sync in every partition of every topic. Returns the number of these partitions.
+    /// Waits until the guest is in sync in every partition of every topic. Returns the number of
+    /// these partitions.
     pub async fn count_replicas(&self) -> u64 {
         until_async("the guest has a replica of every partition", async || {
             let topics = all_topics(&self.admin).await.map_err(Err)?;

@@ -57,7 +57,8 @@ impl Member {
         commits.set_missed_tick_behavior(MissedTickBehavior::Delay);
         tokio::pin!(end);
         loop {
-            // Events come first. The client joins again by itself, and would then commit offsets of partitions that were lost.
+            // Events come first. The client joins again by itself, and would then commit offsets of
+            // partitions that were lost.
             let event = tokio::select! {
                 biased;
                 event = self.consumer.next_event() => event.unwrap(),

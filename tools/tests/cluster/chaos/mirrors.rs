@@ -1,4 +1,5 @@
-//! Two mirrors, which `thalweg migrate` fills from a source, and a queue that works through both of them.
+//! Two mirrors, which `thalweg migrate` fills from a source, and a queue that works through both of
+//! them.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -31,7 +32,8 @@ type Delivered = Arc<Mutex<BTreeSet<i64>>>;
 pub struct Mirrors {
     source: Source,
     copier: Copier,
-    /// The copier's `--config`, without which it would undo the short segments of the tiered mirror.
+    /// The copier's `--config`, without which it would undo the short segments of the tiered
+    /// mirror.
     setting: String,
     delivered: Delivered,
     worker: JoinSet<()>,
@@ -59,7 +61,8 @@ impl Mirrors {
         self.delivered.lock().unwrap().len() as u64
     }
 
-    /// Ends the writes to the source, verifies the mirrors on every broker, and promotes them without a loss.
+    /// Ends the writes to the source, verifies the mirrors on every broker, and promotes them
+    /// without a loss.
     pub async fn finish(mut self, cluster: &Cluster) {
         let client = cluster.client();
         self.copier.assert_runs();
@@ -79,7 +82,8 @@ impl Mirrors {
         let mut equal = 0;
         for place in 0..BROKERS {
             lead(&client.admin(), &TOPICS, place).await;
-            // Groups follow in rounds. The promotion waits for them, and they are compared afterwards.
+            // Groups follow in rounds. The promotion waits for them, and they are compared
+            // afterwards.
             equal = self.source.verify(cluster, &[&self.setting, "--skip", "groups"]);
         }
         cluster.run(&self.source.migrate(&["promote", "--all", "--yes"])).good();

@@ -1,16 +1,18 @@
-//! Faults of every kind hit three brokers while producers, consumers, a group, transactional copiers and the workers of a
-//! queue run. All that the clients see goes into a history, which `thalweg_test::history` judges at the end. Most
-//! topics are tiered, and their store has faults of its own.
+//! Faults of every kind hit three brokers while producers, consumers, a group, transactional
+//! copiers and the workers of a queue run. All that the clients see goes into a history, which
+//! `thalweg_test::history` judges at the end. Most topics are tiered, and their store has faults of
+//! its own.
 //!
 //! With `ALL=1`, the cluster requires TLS, logins and rights, and also has the work of `combined`.
 //!
-//! `SEED` chooses the faults, their order, their length and the brokers. The run ends after `MINUTES`, or after `N` faults;
-//! without either, after one fault of each kind. It goes on until every feature has made progress.
-//! The first fault of each kind hits the controller, because a run in which one
-//! never does fails as vacuous.
+//! `SEED` chooses the faults, their order, their length and the brokers. The run ends after
+//! `MINUTES`, or after `N` faults; without either, after one fault of each kind. It goes on until
+//! every feature has made progress. The first fault of each kind hits the controller, because a run
+//! in which one never does fails as vacuous.
 //!
-//! No partition may be without writes for more than 15 s (`GAP_SECONDS`) while two brokers are healthy. To show that, the first
-//! fault of each kind, and half of the later ones, last until all partitions are written to in spite of it.
+//! No partition may be without writes for more than 15 s (`GAP_SECONDS`) while two brokers are
+//! healthy. To show that, the first fault of each kind, and half of the later ones, last until all
+//! partitions are written to in spite of it.
 //!
 //! # The parts that `ALL=1` adds
 //!
@@ -82,7 +84,8 @@ use verdict::Verdict;
 use workers::{JOBS, Workers};
 use writers::Writers;
 
-/// A topic that is acknowledged when it is synced on disk, and one that is acknowledged when it is in memory.
+/// A topic that is acknowledged when it is synced on disk, and one that is acknowledged when it is
+/// in memory.
 pub const TOPICS: [&str; 2] = ["synced", "replicated"];
 
 /// The output of the copiers.

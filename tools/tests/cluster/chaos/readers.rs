@@ -1,4 +1,5 @@
-//! A consumer that follows all partitions, a group with a changing member, and a client that asks for the group's offsets.
+//! A consumer that follows all partitions, a group with a changing member, and a client that asks
+//! for the group's offsets.
 
 use std::time::Duration;
 

@@ -1,6 +1,8 @@
-//! The values of the jobs: Avro records, whose schemas are in the cluster's registry and change all the time.
+//! The values of the jobs: Avro records, whose schemas are in the cluster's registry and change all
+//! the time.
 //!
-//! Version N has the field `vN` with the value N, so a value that is decoded with another version is noticed.
+//! Version N has the field `vN` with the value N, so a value that is decoded with another version
+//! is noticed.
 
 use std::time::Duration;
 
@@ -56,7 +58,8 @@ impl JobDecoder {
         Self { decoder: Decoder::of_cluster(admin.clone()), admin }
     }
 
-    /// Waits while the registry is unavailable. Panics if the registry lacks the job's schema, or has another schema for its id.
+    /// Waits while the registry is unavailable. Panics if the registry lacks the job's schema, or
+    /// has another schema for its id.
     pub async fn identify(&mut self, value: &[u8]) -> RecordId {
         let deadline = Instant::now() + DEADLINE;
         loop {

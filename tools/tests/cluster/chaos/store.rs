@@ -1,4 +1,5 @@
-//! Tiered topics whose store fails again and again, whatever happens to the brokers, and a reader of their remote records.
+//! Tiered topics whose store fails again and again, whatever happens to the brokers, and a reader
+//! of their remote records.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -32,7 +33,8 @@ pub const SETTINGS: [&str; 5] = [
 /// Short, because only closed segments leave the disks.
 pub const SEGMENT_MS: &str = "2000";
 
-/// The ranges from which the length of a fault and the time until the next fault are chosen, in milliseconds.
+/// The ranges from which the length of a fault and the time until the next fault are chosen, in
+/// milliseconds.
 const FAULT_MS: Range<u64> = 500..3_000;
 const CALM_MS: Range<u64> = 2_000..5_000;
 
@@ -98,14 +100,16 @@ pub struct Store {
 }
 
 impl Store {
-    /// Switches tiering on for one topic of the writers, for the copies and for `others`, all of which are in use already.
+    /// Switches tiering on for one topic of the writers, for the copies and for `others`, all of
+    /// which are in use already.
     pub async fn start(
         bucket: Arc<Bucket>,
         (client, journal): (&Client, &Journal),
         (written, others): (&'static str, Vec<&'static str>),
         mut random: Rng,
     ) -> Self {
-        // The writers' topic keeps several seconds on the disks, so that flipped bits need a repair.
+        // The writers' topic keeps several seconds on the disks, so that flipped bits need a
+        // repair.
         for &topic in [written, COPIES].iter().chain(&others) {
             let local_bytes = if topic == written { "128KiB" } else { "1" };
             let change = AlterTopic::new(topic).set(ENABLE, "true").set("segment.ms", SEGMENT_MS);
@@ -122,8 +126,8 @@ impl Store {
         self.counts.lock().unwrap().remote_reads.values().sum()
     }
 
-    /// Waits until each fault has hit a request and each topic was read from the store, and repairs the store. Returns a
-    /// table of the counts. Call it while the writers still run.
+    /// Waits until each fault has hit a request and each topic was read from the store, and repairs
+    /// the store. Returns a table of the counts. Call it while the writers still run.
     pub async fn end_faults(&mut self) -> String {
         until("the store has had each fault, and was read", || {
             assert!(self.tasks.try_join_next().is_none(), "a task of the store has failed");
@@ -138,7 +142,8 @@ impl Store {
         self.table()
     }
 
-    /// Has all objects verified. Call it after the writers have finished: their load would slow it down, and add objects.
+    /// Has all objects verified. Call it after the writers have finished: their load would slow it
+    /// down, and add objects.
     pub async fn verify(&self, client: &Client) {
         let (admin, mut objects) = (client.admin(), 0);
         for topic in self.topics.iter().chain(&self.others) {

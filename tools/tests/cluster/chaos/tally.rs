@@ -57,7 +57,8 @@ impl Tally {
         table
     }
 
-    /// Fails unless each kind of fault has hit both the controller and a leader with a batch in flight.
+    /// Fails unless each kind of fault has hit both the controller and a leader with a batch in
+    /// flight.
     pub fn check(&self) {
         for (fault, count) in &self.0 {
             assert!(

@@ -1,4 +1,5 @@
-//! The users of the secured cluster: the application, which has only the rights that it needs, and a visitor.
+//! The users of the secured cluster: the application, which has only the rights that it needs, and
+//! a visitor.
 
 use thalweg_client::{Client, ClientBuilder};
 use thalweg_harness::until_async;
@@ -63,7 +64,8 @@ impl Users {
         self.keys.client(addresses).password(APPLICATION, &self.application)
     }
 
-    /// The application with the TLS of the proxies instead of its own, so that they can hold back its acknowledgements.
+    /// The application with the TLS of the proxies instead of its own, so that they can hold back
+    /// its acknowledgements.
     pub fn application_without_tls(&self, addresses: &str) -> Client {
         Client::builder()
             .bootstrap(addresses)

@@ -11,7 +11,8 @@ use thalweg_test::history::{Evidence, Journal, Operation, TransactionAnomaly, ch
 /// Maximum number of anomalies of each kind that are printed.
 const SHOWN_MAX: usize = 5;
 
-/// Judges the history at the end of the run, even if the run fails for another reason: clients may have seen the cause.
+/// Judges the history at the end of the run, even if the run fails for another reason: clients may
+/// have seen the cause.
 pub struct Verdict {
     journal: Journal,
     /// Where the operations in partitions with anomalies go.
@@ -23,7 +24,8 @@ impl Verdict {
         Self { journal: journal.clone(), file }
     }
 
-    /// The number of anomalies in the history of a complete run. Prints the first ones of each kind.
+    /// The number of anomalies in the history of a complete run. Prints the first ones of each
+    /// kind.
     pub fn anomalies(&self) -> usize {
         let history = self.journal.finish();
         say(&format!("{} operations", history.len()));

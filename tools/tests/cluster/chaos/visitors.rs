@@ -53,7 +53,8 @@ impl Visitors {
         Self { refused, _task: task }
     }
 
-    /// The number of rounds in which brokers have refused every attempt. In other rounds, some attempts got no response.
+    /// The number of rounds in which brokers have refused every attempt. In other rounds, some
+    /// attempts got no response.
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
@@ -68,7 +69,8 @@ async fn limited(attempt: impl Future<Output = Attempt>) -> Attempt {
     timeout(ATTEMPT_MAX, attempt).await.unwrap_or(Err(None))
 }
 
-/// If the record is stored although the attempt was given up, the checker finds a record that was never written.
+/// If the record is stored although the attempt was given up, the checker finds a record that was
+/// never written.
 async fn write(client: &Client, partition: i32) -> Attempt {
     let producer =
         client.producer().delivery_timeout(ATTEMPT_MAX).build().await.map_err(|_| None)?;

@@ -1,5 +1,6 @@
-//! An ordered queue with `read_committed`: a transactional producer sends jobs with keys, delays and schemas, and workers
-//! accept, release, reject, return, renew and forget them. `thalweg_test::history::check_queue` judges what the workers have seen.
+//! An ordered queue with `read_committed`: a transactional producer sends jobs with keys, delays
+//! and schemas, and workers accept, release, reject, return, renew and forget them.
+//! `thalweg_test::history::check_queue` judges what the workers have seen.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Producers that write to every partition all the time. Half of them give up early, so that some results are unknown.
+//! Producers that write to every partition all the time. Half of them give up early, so that some
+//! results are unknown.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,7 +22,8 @@ use crate::load::CODECS;
 
 const PRODUCERS: u32 = 4;
 
-/// The interval at which each producer sends a record to every partition. All together send 960 records per second.
+/// The interval at which each producer sends a record to every partition. All together send 960
+/// records per second.
 pub const PAUSE: Duration = Duration::from_millis(25);
 
 /// The delivery timeout of the impatient producers, shorter than most faults.
@@ -101,8 +103,8 @@ impl Writers {
         .await;
     }
 
-    /// Like [`Self::go_on`], and returns the longest time for which a partition has acknowledged nothing since
-    /// [`Self::measure_from_now`]. Panics as soon as that time exceeds the bound.
+    /// Like [`Self::go_on`], and returns the longest time for which a partition has acknowledged
+    /// nothing since [`Self::measure_from_now`]. Panics as soon as that time exceeds the bound.
     pub async fn go_on_in_time(&self, situation: &str) -> Duration {
         let gap_max = number("GAP_SECONDS").map_or(GAP_MAX, Duration::from_secs);
         let asked_at = self.journal.now();

@@ -119,8 +119,9 @@ impl Kubernetes {
         self.until_ready(index).await;
     }
 
-    /// Runs the hook of `helm upgrade`, which is also that of a rollback to these values, and takes the new objects if it succeeds.
-    /// The error is the hook's log. The Secrets stay, as the chart looks them up.
+    /// Runs the hook of `helm upgrade`, which is also that of a rollback to these values, and takes
+    /// the new objects if it succeeds. The error is the hook's log. The Secrets stay, as the chart
+    /// looks them up.
     pub fn upgrade(&mut self, values: &Value) -> Result<(), String> {
         let release = Release::render(values);
         let job = release.only("Job");
@@ -162,8 +163,8 @@ impl Kubernetes {
         self.folder.join(format!("data-{pod}"))
     }
 
-    /// Gives each pod the names of the Services that select it even while it is not ready. A name outside of the cluster leads
-    /// straight to the pod.
+    /// Gives each pod the names of the Services that select it even while it is not ready. A name
+    /// outside of the cluster leads straight to the pod.
     fn publish_names(&self) {
         let governing = &self.release.only("StatefulSet")["spec"]["serviceName"];
         let mut names = Vec::new();

@@ -1,5 +1,5 @@
-//! Runs the container of a pod as the kubelet would: with its arguments, variables, volumes and user, in a root folder that has
-//! only the binary and its libraries.
+//! Runs the container of a pod as the kubelet would: with its arguments, variables, volumes and
+//! user, in a root folder that has only the binary and its libraries.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
@@ -30,7 +30,8 @@ pub struct Pod {
 }
 
 impl Pod {
-    /// Prepares the root folder below `folder`. A volume that the pod does not describe is its claim, the folder `claim`.
+    /// Prepares the root folder below `folder`. A volume that the pod does not describe is its
+    /// claim, the folder `claim`.
     pub fn create(
         object: Value,
         link: Link,

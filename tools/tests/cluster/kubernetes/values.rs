@@ -240,7 +240,8 @@ fn deleted_pods_return_with_the_newest_template() {
     assert_eq!(*strategy, json!({ "type": "RollingUpdate", "rollingUpdate": { "partition": 0 } }));
 }
 
-/// Kubernetes starts no pod whose required Secret is missing, and an older revision may name a Secret that is gone.
+/// Kubernetes starts no pod whose required Secret is missing, and an older revision may name a
+/// Secret that is gone.
 #[test]
 #[ignore = "needs Helm"]
 fn job_starts_without_its_secrets() {

@@ -8,7 +8,8 @@ use thalweg_harness::s3::{BUCKET, CREDENTIALS, S3Mock};
 
 use crate::brokers::Cluster;
 
-/// With these settings, records leave the disks and needless objects leave the store within a second.
+/// With these settings, records leave the disks and needless objects leave the store within a
+/// second.
 pub const QUICK: [&str; 4] = [
     "tiering.upload_delay_ms=100ms",
     "tiering.interval_ms=100ms",

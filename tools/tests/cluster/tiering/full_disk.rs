@@ -1,4 +1,5 @@
-//! A disk fills up while the store is down. No record is lost, and both ways out work without a restart.
+//! A disk fills up while the store is down. No record is lost, and both ways out work without a
+//! restart.
 
 use std::time::Duration;
 
@@ -28,7 +29,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// Appends until the broker reports full storage. On a stalled machine, a record may time out before that.
+    /// Appends until the broker reports full storage. On a stalled machine, a record may time out
+    /// before that.
     async fn fill(&mut self, client: &Client) {
         for _ in 0..1_000 {
             let appended = self.append(client, Duration::from_secs(2)).await;

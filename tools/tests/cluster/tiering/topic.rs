@@ -53,7 +53,8 @@ impl Topic {
         self.run(&["produce", NAME, "--batch-bytes", "4KiB"], &lines(offsets)).good();
     }
 
-    /// Appends records, and waits until a catalog has them and the first of them has left the leader's disk.
+    /// Appends records, and waits until a catalog has them and the first of them has left the
+    /// leader's disk.
     pub async fn archive(&self, offsets: Range<i64>) -> PartitionTiers {
         self.append(offsets.clone());
         self.until_archived(offsets).await

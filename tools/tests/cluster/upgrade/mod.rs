@@ -1,8 +1,8 @@
-//! Brokers of the earlier release and of this build run in one cluster, and can be downgraded until the metadata version is
-//! raised.
+//! Brokers of the earlier release and of this build run in one cluster, and can be downgraded until
+//! the metadata version is raised.
 //!
-//! The tests with the earlier release are ignored, because they need its binary in `OLD_THALWEG`. `make upgrade-test` builds
-//! each earlier release and runs them with it.
+//! The tests with the earlier release are ignored, because they need its binary in `OLD_THALWEG`.
+//! `make upgrade-test` builds each earlier release and runs them with it.
 
 mod queues;
 mod raising;
@@ -75,7 +75,8 @@ fn version(status: Ran) -> u16 {
     u16::try_from(status.good().json()["metadata_version"].as_u64().unwrap()).unwrap()
 }
 
-/// Restarts a broker with this binary, or with the built binary, and waits until its replicas of these topics are in sync.
+/// Restarts a broker with this binary, or with the built binary, and waits until its replicas of
+/// these topics are in sync.
 async fn restart(cluster: &mut Cluster, place: usize, program: Option<&Path>, topics: &[&str]) {
     cluster.stop_one(place);
     cluster.install(place, program);

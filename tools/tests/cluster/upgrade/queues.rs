@@ -1,4 +1,5 @@
-//! A queue keeps its locks through an upgrade. Below metadata version 5 it is refused, and starts after the version is raised.
+//! A queue keeps its locks through an upgrade. Below metadata version 5 it is refused, and starts
+//! after the version is raised.
 
 use std::time::Duration;
 

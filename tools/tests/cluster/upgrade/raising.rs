@@ -1,4 +1,5 @@
-//! The metadata version rises on request, or after `upgrade_delay_ms`. These tests need no earlier release.
+//! The metadata version rises on request, or after `upgrade_delay_ms`. These tests need no earlier
+//! release.
 
 use thalweg_harness::{Broker, until};
 

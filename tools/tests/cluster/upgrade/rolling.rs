@@ -1,6 +1,6 @@
-//! Three brokers are upgraded, downgraded and upgraded again, one at a time, while the producers, consumers and the group of
-//! `chaos` run. Its checker judges all that they have seen. The copiers of `chaos` run, too, as
-//! soon as the metadata version has transactions.
+//! Three brokers are upgraded, downgraded and upgraded again, one at a time, while the producers,
+//! consumers and the group of `chaos` run. Its checker judges all that they have seen. The copiers
+//! of `chaos` run, too, as soon as the metadata version has transactions.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -71,8 +71,9 @@ impl Rollout<'_> {
         self.writers.go_on().await;
     }
 
-    /// Kills all brokers, so that the releases elect leaders together. Then kills the broker whose release is in the minority,
-    /// so that the other release has the controller. Then each release leads the other, and changes the metadata.
+    /// Kills all brokers, so that the releases elect leaders together. Then kills the broker whose
+    /// release is in the minority, so that the other release has the controller. Then each release
+    /// leads the other, and changes the metadata.
     async fn exercise(&mut self) {
         self.cluster.kill_all();
         self.cluster.start_together(&[0, 1, 2]);
@@ -121,8 +122,8 @@ impl Rollout<'_> {
         if broker == Release::Old { thalweg() } else { program(&self.old) }
     }
 
-    /// Tries the commands that would write new records, through a broker of this release. The next downgrade shows that they
-    /// have written nothing.
+    /// Tries the commands that would write new records, through a broker of this release. The next
+    /// downgrade shows that they have written nothing.
     fn refuses_operations(&mut self) {
         if old_version() >= DEFAULTS_SINCE {
             return;
@@ -180,7 +181,8 @@ impl Rollout<'_> {
         self.settle().await;
     }
 
-    /// Raises the version. The earlier release then refuses to start, and leaves the broker's data usable.
+    /// Raises the version. The earlier release then refuses to start, and leaves the broker's data
+    /// usable.
     async fn raise(&mut self) {
         assert_eq!(version(self.cluster.run(STATUS)), old_version());
         self.cluster.run(UPGRADE).good();

@@ -1,5 +1,6 @@
-//! Three brokers of the earlier release go from open to enforced by the steps of `docs/security/migration.md`, and then get new
-//! certificates and a new password for the admin. Producers run all the time, and fail the test if a send fails.
+//! Three brokers of the earlier release go from open to enforced by the steps of
+//! `docs/security/migration.md`, and then get new certificates and a new password for the admin.
+//! Producers run all the time, and fail the test if a send fails.
 
 use std::fs;
 

@@ -1,4 +1,5 @@
-//! A standby that the earlier release has begun continues with this build, while its primary is not upgraded.
+//! A standby that the earlier release has begun continues with this build, while its primary is not
+//! upgraded.
 
 use thalweg_harness::{Broker, Ran, program, run, thalweg};
 

@@ -1,5 +1,5 @@
-//! Both releases read and continue the objects of the other release. Below metadata version 5 tiering is refused, and takes the
-//! records of the earlier release after the version is raised.
+//! Both releases read and continue the objects of the other release. Below metadata version 5
+//! tiering is refused, and takes the records of the earlier release after the version is raised.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -28,7 +28,8 @@ async fn restart_all(cluster: &mut Cluster, program: Option<&Path>) {
     }
 }
 
-/// Uploads the offsets below 600, first with the earlier release, then with this build, and then with the earlier release again.
+/// Uploads the offsets below 600, first with the earlier release, then with this build, and then
+/// with the earlier release again.
 async fn archive_with_both_releases(cluster: &mut Cluster, topic: &Topic, old: &Path) {
     // The first start had no store.
     restart_all(cluster, Some(old)).await;
@@ -41,7 +42,8 @@ async fn archive_with_both_releases(cluster: &mut Cluster, topic: &Topic, old: &
     }
 }
 
-/// Appends the offsets below 600 during an upgrade and a downgrade, in which no topic can be tiered.
+/// Appends the offsets below 600 during an upgrade and a downgrade, in which no topic can be
+/// tiered.
 async fn refuse_with_both_releases(cluster: &mut Cluster, topic: &Topic, old: &Path) {
     topic.append(0..300);
     restart_all(cluster, None).await;

@@ -1,4 +1,5 @@
-//! A member of a classic group: joins, reads its partitions from the committed offsets on, and commits.
+//! A member of a classic group: joins, reads its partitions from the committed offsets on, and
+//! commits.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -40,7 +41,8 @@ const RETRIABLE: [ErrorCode; 7] = [
     ErrorCode::NOT_LEADER_OR_FOLLOWER,
 ];
 
-/// Fails if the member has to begin again. Any other error is a fault of the broker: no member here is ever late.
+/// Fails if the member has to begin again. Any other error is a fault of the broker: no member here
+/// is ever late.
 fn check(error_code: ErrorCode) -> io::Result<()> {
     if RETRIABLE.contains(&error_code) {
         return Err(io::Error::other(format!("error {error_code}")));
@@ -143,7 +145,8 @@ impl Reading {
         };
         let joined = connection.call(5, &request).await?;
         if joined.error_code == ErrorCode::UNKNOWN_MEMBER_ID && !self.was_admitted {
-            // The broker was killed before the member joined with its new id, which only memory had.
+            // The broker was killed before the member joined with its new id, which only memory
+            // had.
             self.member_id.clear();
             return Err(io::Error::other("a new id is needed"));
         }

@@ -1,7 +1,8 @@
-//! Producers and groups of both protocols use one topic while the broker is killed with `kill -9`, and members join.
+//! Producers and groups of both protocols use one topic while the broker is killed with `kill -9`,
+//! and members join.
 //!
-//! No acknowledged record may be lost, duplicated or reordered. Both groups read every record, and no committed offset moves
-//! back. `N` is the number of kills (default 4).
+//! No acknowledged record may be lost, duplicated or reordered. Both groups read every record, and
+//! no committed offset moves back. `N` is the number of kills (default 4).
 
 mod member;
 mod producer;

@@ -1,5 +1,5 @@
-//! An idempotent producer in Kafka's protocol, with five requests in flight. After a lost connection it sends all unacknowledged
-//! batches again, in their order.
+//! An idempotent producer in Kafka's protocol, with five requests in flight. After a lost
+//! connection it sends all unacknowledged batches again, in their order.
 
 use std::collections::VecDeque;
 use std::io;
@@ -56,7 +56,8 @@ impl KafkaProducer {
         Self { stop, task: tokio::spawn(publishing.run()) }
     }
 
-    /// Stops sending, and waits for the acknowledgement of every record. Returns the number of records.
+    /// Stops sending, and waits for the acknowledgement of every record. Returns the number of
+    /// records.
     pub async fn finish(self) -> u64 {
         self.stop.store(true, Ordering::Release);
         timeout(DEADLINE, self.task).await.unwrap().unwrap()
@@ -91,7 +92,8 @@ impl Publishing {
         connection.call(4, &InitProducerIdRequest::default()).await
     }
 
-    /// Publishes on one connection until the producer is stopped. Fails if records have to be sent again.
+    /// Publishes on one connection until the producer is stopped. Fails if records have to be sent
+    /// again.
     async fn publish(&mut self, given: &InitProducerIdResponse) -> io::Result<()> {
         let mut connection = Connection::open(&self.address).await?;
         let mut in_flight = 0;

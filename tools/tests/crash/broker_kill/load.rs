@@ -22,7 +22,8 @@ const IN_FLIGHT_MAX: usize = 64;
 /// Padding that gives the batches a realistic size.
 pub const PADDING_BYTES: Range<usize> = 60..70;
 
-/// The producer that keeps running through all kills. Any other producer is given up after one kill.
+/// The producer that keeps running through all kills. Any other producer is given up after one
+/// kill.
 pub const LASTING: u32 = 0;
 
 pub fn client(address: &str) -> Client {
@@ -62,7 +63,8 @@ impl Load {
         self.sent.load(Ordering::Acquire).saturating_sub(self.acknowledged())
     }
 
-    /// Waits for this number of acknowledgements. Returns false if the producer failed; the journal then has the error.
+    /// Waits for this number of acknowledgements. Returns false if the producer failed; the journal
+    /// then has the error.
     pub async fn wait_for(&self, acknowledged: u64) -> bool {
         let mut count = self.acknowledged.clone();
         let waiting = count.wait_for(|count| *count >= acknowledged);
@@ -70,8 +72,8 @@ impl Load {
         waited.unwrap_or_else(|_| panic!("no acknowledgement within the deadline")).is_ok()
     }
 
-    /// Stops sending, and returns the number of acknowledged records. Only the lasting producer waits for its records in
-    /// flight, which must all be acknowledged.
+    /// Stops sending, and returns the number of acknowledged records. Only the lasting producer
+    /// waits for its records in flight, which must all be acknowledged.
     pub async fn finish(self) -> u64 {
         self.stop.store(true, Ordering::Release);
         timeout(DEADLINE, self.task).await.unwrap().unwrap();

@@ -1,11 +1,13 @@
-//! Kills the real broker with `kill -9` under load, again and again, and checks that no acknowledged record is lost,
-//! duplicated or reordered.
+//! Kills the real broker with `kill -9` under load, again and again, and checks that no
+//! acknowledged record is lost, duplicated or reordered.
 //!
-//! One idempotent producer keeps publishing through all kills. In each round a second producer publishes, too, and is dropped
-//! after the kill. The test fails as vacuous if too few kills happen while records are in flight. At the end, all records are
-//! read and compared with the acknowledged ones, and the files are verified offline.
+//! One idempotent producer keeps publishing through all kills. In each round a second producer
+//! publishes, too, and is dropped after the kill. The test fails as vacuous if too few kills happen
+//! while records are in flight. At the end, all records are read and compared with the acknowledged
+//! ones, and the files are verified offline.
 //!
-//! `N` is the number of kills (default 20). `SEED` varies the number of acknowledgements before each kill.
+//! `N` is the number of kills (default 20). `SEED` varies the number of acknowledgements before
+//! each kill.
 
 pub mod load;
 #[cfg(feature = "defects")]
@@ -26,8 +28,8 @@ async fn kills_lose_and_duplicate_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let mut broker = Broker::start(&data);
-    // With such small segments, some kills happen while a segment is rolled, and resent records may be older than the latest
-    // producer snapshot.
+    // With such small segments, some kills happen while a segment is rolled, and resent records may
+    // be older than the latest producer snapshot.
     let settings = ["segment.bytes=4KiB", "max.message.bytes=4KiB"];
     let create = ["topic", "create", "load", "-p", "3", "-c", settings[0], "-c", settings[1]];
     broker.run(&create).good();
@@ -41,8 +43,8 @@ async fn kills_lose_and_duplicate_nothing() {
         let is_publishing = lasting.wait_for(wanted).await && fleeting.wait_for(1).await;
         journal.check_troubles();
         assert!(is_publishing, "a producer has ended before kill {round}");
-        // This task wakes up right after an acknowledgement, when the broker has little to do. A random delay of up to 3 ms
-        // varies the moment of the kill.
+        // This task wakes up right after an acknowledgement, when the broker has little to do. A
+        // random delay of up to 3 ms varies the moment of the kill.
         tokio::time::sleep(Duration::from_micros(random.u64(0..3_000))).await;
         let under_way = lasting.under_way();
         broker.kill();

@@ -1,5 +1,5 @@
-//! Kills a broker after it has appended a record and before it responds. The sync that the response waits for is blocked, so
-//! this does not depend on timing.
+//! Kills a broker after it has appended a record and before it responds. The sync that the response
+//! waits for is blocked, so this does not depend on timing.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use tokio::time::timeout;
 
 use super::load::{LASTING, TOPIC, client, send};
 
-/// Kills a broker that has stored a record but not acknowledged it, and restarts it, optionally with a planted defect. The
-/// producer then resends the record. Returns all violations.
+/// Kills a broker that has stored a record but not acknowledged it, and restarts it, optionally
+/// with a planted defect. The producer then resends the record. Returns all violations.
 pub async fn kill_before_answer(defect: Option<&str>) -> Vec<Violation> {
     let (folder, shim) = (tempfile::tempdir().unwrap(), Shim::build());
     let variables = shim.variables();

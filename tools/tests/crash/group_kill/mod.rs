@@ -1,11 +1,13 @@
 //! Kills and pauses members of a consumer group and checks that the group misses no record.
 //!
-//! Six `thalweg consume --group` processes read numbered records from 24 partitions. At random, a member gets SIGKILL,
-//! SIGSTOP for longer than its session timeout, or SIGINT, and a new member replaces it. No record may be missing. A record
-//! may be read twice only if its first reader was killed or paused before it had committed; such records are counted.
+//! Six `thalweg consume --group` processes read numbered records from 24 partitions. At random, a
+//! member gets SIGKILL, SIGSTOP for longer than its session timeout, or SIGINT, and a new member
+//! replaces it. No record may be missing. A record may be read twice only if its first reader was
+//! killed or paused before it had committed; such records are counted.
 //!
-//! `N` is the number of records (default 50,000). `SEED` varies which members are disturbed, how and when. The test fails as
-//! vacuous if there was no kill, no pause, or no kill between reading and committing.
+//! `N` is the number of records (default 50,000). `SEED` varies which members are disturbed, how
+//! and when. The test fails as vacuous if there was no kill, no pause, or no kill between reading
+//! and committing.
 #![allow(clippy::cast_precision_loss, clippy::cast_sign_loss, reason = "shares of a count")]
 
 mod publishing;
@@ -37,7 +39,8 @@ const RECORDS: u64 = 50_000;
 enum Disturbance {
     /// SIGKILL.
     Kill,
-    /// SIGSTOP until the group has removed the member, then SIGCONT. The member is killed once it has reported its removal.
+    /// SIGSTOP until the group has removed the member, then SIGCONT. The member is killed once it
+    /// has reported its removal.
     Pause,
     /// SIGINT: the member leaves properly, so no record may be read twice.
     Leave,
@@ -48,11 +51,13 @@ struct Counts {
     kills: u64,
     pauses: u64,
     leaves: u64,
-    /// Members that lost their group or their broker without being disturbed, because the machine was too busy.
+    /// Members that lost their group or their broker without being disturbed, because the machine
+    /// was too busy.
     stalls: u64,
 }
 
-/// Whether the member reported that it could not commit its last records: it was removed from the group or got no response.
+/// Whether the member reported that it could not commit its last records: it was removed from the
+/// group or got no response.
 fn failed_to_commit(output: &CapturedOutput) -> bool {
     let is_so = |line: &String| {
         let was_refused = line.contains("; what was not committed is read again");
@@ -127,7 +132,8 @@ impl<'a> Group<'a> {
         let output = member.output();
         add_lines(&self.journal, reader, &output.out);
         self.ended_lines += output.out.len();
-        // If the machine stalls for longer than the session timeout, that has the same effect as a pause.
+        // If the machine stalls for longer than the session timeout, that has the same effect as a
+        // pause.
         let was_put_out = !was_disturbed && failed_to_commit(&output);
         self.counts.stalls += u64::from(was_put_out);
         self.disturbed.extend((was_disturbed || was_put_out).then_some(reader));
@@ -137,8 +143,8 @@ impl<'a> Group<'a> {
         self.ended_lines + self.members.iter().map(|(_, it)| it.output().out.len()).sum::<usize>()
     }
 
-    /// Records may be read twice only if one of their readers was killed or paused. A member that left properly has committed
-    /// all that it printed.
+    /// Records may be read twice only if one of their readers was killed or paused. A member that
+    /// left properly has committed all that it printed.
     fn forbidden<'o>(&self, overlaps: &'o [Overlap]) -> Option<&'o Overlap> {
         overlaps.iter().find(|it| !it.readers.iter().any(|reader| self.disturbed.contains(reader)))
     }
@@ -160,7 +166,8 @@ impl<'a> Group<'a> {
                     !describe(broker, GROUP).to_string().contains(&id)
                 });
                 member.signal(Signal::CONT);
-                // The member still believes that it owns its partitions. Its next commit is rejected, and it reports that.
+                // The member still believes that it owns its partitions. Its next commit is
+                // rejected, and it reports that.
                 member.wait_for("the report of its removal", was_removed);
                 member.kill();
                 self.counts.pauses += 1;
@@ -174,8 +181,8 @@ impl<'a> Group<'a> {
         self.start();
     }
 
-    /// Disturbs members while records are published: first one kill and one pause, then as the seed determines. Publishing
-    /// starts when all members have joined, however long that takes.
+    /// Disturbs members while records are published: first one kill and one pause, then as the seed
+    /// determines. Publishing starts when all members have joined, however long that takes.
     fn live_through(&mut self, publishing: &Publishing) {
         for _ in 0..MEMBERS {
             self.start();

@@ -24,8 +24,8 @@ fn record(number: u64) -> (RecordId, i32) {
     (RecordId { producer: 0, number }, (number % PARTITIONS).cast_signed())
 }
 
-/// Waits for the order to begin, then publishes numbered records at a steady rate until the order to end, or until all
-/// are published. Returns the number of records.
+/// Waits for the order to begin, then publishes numbered records at a steady rate until the order
+/// to end, or until all are published. Returns the number of records.
 async fn publish(producer: Producer, records: u64, mut orders: watch::Receiver<Order>) -> u64 {
     orders.wait_for(|order| *order != Order::Wait).await.unwrap();
     let lasting = Duration::from_millis(records * 1_000 / RECORDS_PER_SECOND).max(PUBLISHING_MIN);
@@ -78,7 +78,8 @@ impl Publishing {
         self.task.is_finished()
     }
 
-    /// Waits until all records are acknowledged, and adds them to the history. Returns their number.
+    /// Waits until all records are acknowledged, and adds them to the history. Returns their
+    /// number.
     pub async fn all(self, journal: &Journal) -> u64 {
         let published = timeout(DEADLINE, self.task).await.unwrap().unwrap();
         for (record, partition) in (0..published).map(record) {

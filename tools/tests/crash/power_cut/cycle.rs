@@ -1,4 +1,5 @@
-//! One cycle: publish, cut the power, restart, and compare the stored records with the acknowledged ones.
+//! One cycle: publish, cut the power, restart, and compare the stored records with the acknowledged
+//! ones.
 
 use std::fmt;
 use std::ops::AddAssign;
@@ -16,7 +17,8 @@ use super::load::{Load, REPLICATED, SYNCED, create_topics, identify};
 use super::progress::{Counts, Progress};
 use super::server::{Planted, Server};
 
-/// Acknowledged records before syncs are blocked. Few enough not to fill a segment, because a new segment waits for a sync.
+/// Acknowledged records before syncs are blocked. Few enough not to fill a segment, because a new
+/// segment waits for a sync.
 const BEFORE_HOLD: usize = 200;
 
 /// Records that are sent and acknowledged while syncs are blocked.
@@ -36,7 +38,8 @@ pub struct Tally {
     pub seen: usize,
     /// Records that were read before the cut and are lost or changed after it.
     pub unseen: usize,
-    /// Lost records that the replicated topic had acknowledged before a sync. They prove that the power was really cut.
+    /// Lost records that the replicated topic had acknowledged before a sync. They prove that the
+    /// power was really cut.
     pub lost_unsynced: usize,
     /// Bytes that recovery removed as torn writes.
     pub recovery_cut_bytes: u64,
@@ -80,8 +83,8 @@ impl fmt::Display for Tally {
     }
 }
 
-/// Runs one cycle on a new image. Fails on wrong order or content. Lost records are counted; without a planted defect they
-/// fail the test, too.
+/// Runs one cycle on a new image. Fails on wrong order or content. Lost records are counted;
+/// without a planted defect they fail the test, too.
 pub async fn run(mut image: Image, seed: u64, partitions: i32, planted: Option<&Planted>) -> Tally {
     let (data, log) = (image.mount_point().join("data"), image.beside("broker"));
     let server = Server::start(&data, &log, planted);
@@ -130,7 +133,8 @@ pub async fn run(mut image: Image, seed: u64, partitions: i32, planted: Option<&
     tally
 }
 
-/// Publishes until the number of acknowledgements that the seed determines, then cuts the power while records are in flight.
+/// Publishes until the number of acknowledgements that the seed determines, then cuts the power
+/// while records are in flight.
 async fn load_until_cut(
     server: &Server,
     image: &Image,

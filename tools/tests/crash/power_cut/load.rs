@@ -12,8 +12,8 @@ use super::progress::Progress;
 /// A topic that acknowledges records after they are synced. It must not lose any of them.
 pub const SYNCED: &str = "synced";
 
-/// A topic that acknowledges records before they are synced. A power cut must lose some of them; otherwise the power was not
-/// really cut.
+/// A topic that acknowledges records before they are synced. A power cut must lose some of them;
+/// otherwise the power was not really cut.
 pub const REPLICATED: &str = "replicated";
 
 /// The partitions of the replicated topic, and in most tests of the synced topic.
@@ -25,7 +25,8 @@ const SEGMENT_BYTES: &str = "2097152";
 /// The buffer of each producer, which limits its records in flight.
 const MEMORY_BYTES: usize = 256 * 1024;
 
-/// The replicated topic gets at most this many records for each one that the synced topic has acknowledged.
+/// The replicated topic gets at most this many records for each one that the synced topic has
+/// acknowledged.
 const UNSYNCED_SHARE: usize = 2;
 
 /// The number of keys per producer.
@@ -43,7 +44,8 @@ fn key(id: RecordId) -> String {
     format!("{}-{}", id.producer, id.number % KEYS)
 }
 
-/// The partition of the record's key. The history needs it even if the record is never acknowledged.
+/// The partition of the record's key. The history needs it even if the record is never
+/// acknowledged.
 fn partition(id: RecordId, partitions: i32) -> i32 {
     (id.producer * 199 + id.number % KEYS).cast_signed() % partitions
 }
@@ -124,8 +126,8 @@ impl Publisher {
             let record = Record::to(topic).partition(partition).key(&key).value(&value);
             let send = async {
                 if topic == REPLICATED {
-                    // Without this limit, the replicated topic would fill the disk before the synced topic has enough
-                    // records.
+                    // Without this limit, the replicated topic would fill the disk before the
+                    // synced topic has enough records.
                     progress.reaches(number as usize / UNSYNCED_SHARE).await;
                 }
                 producer.send(record).await

@@ -1,11 +1,12 @@
-//! Cuts the power of the real broker's disk and checks that no acknowledged record is lost. Unlike `kill -9`, a power cut
-//! also loses the page cache.
+//! Cuts the power of the real broker's disk and checks that no acknowledged record is lost. Unlike
+//! `kill -9`, a power cut also loses the page cache.
 //!
-//! Each cycle creates an ext4 file system in a file and starts `thalweg serve` on it. While producers with every codec and a
-//! consumer are running, the file system is shut down without flushing its journal, which has the effect of a power cut. Then
-//! the broker is killed, the file system mounted again and the broker restarted. Every record that was acknowledged or read
-//! before must be at its offset, once and in order. A second topic acknowledges records before they are synced. It must lose
-//! some of them; otherwise the power was not really cut.
+//! Each cycle creates an ext4 file system in a file and starts `thalweg serve` on it. While
+//! producers with every codec and a consumer are running, the file system is shut down without
+//! flushing its journal, which has the effect of a power cut. Then the broker is killed, the file
+//! system mounted again and the broker restarted. Every record that was acknowledged or read before
+//! must be at its offset, once and in order. A second topic acknowledges records before they are
+//! synced. It must lose some of them; otherwise the power was not really cut.
 //!
 //! `N` is the number of cycles (default 10, and 3 with 1,000 partitions), `SEED` the first seed.
 

@@ -1,4 +1,5 @@
-//! Counts the records of a cycle, and keeps responses that arrive during the power cut out of the history.
+//! Counts the records of a cycle, and keeps responses that arrive during the power cut out of the
+//! history.
 
 use thalweg_client::{ConsumedRecord, Delivered};
 use thalweg_test::history::{Journal, Reader, Sending};
@@ -73,9 +74,10 @@ impl Progress {
 
     /// Ends the history just before the power is cut.
     ///
-    /// Later responses do not count. Without power the broker could not send them, and the ioctl that shuts down the file
-    /// system can make a concurrent `fdatasync` succeed although its data is lost. A plain loop of `pwrite` and `fdatasync`
-    /// on four files showed this in 14 of 200 runs.
+    /// Later responses do not count. Without power the broker could not send them, and the ioctl
+    /// that shuts down the file system can make a concurrent `fdatasync` succeed although its data
+    /// is lost. A plain loop of `pwrite` and `fdatasync` on four files showed this in 14 of 200
+    /// runs.
     pub fn end(&self) {
         self.before_cut(|counts| counts.is_over = true);
     }

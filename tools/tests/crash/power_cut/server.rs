@@ -6,8 +6,8 @@ use thalweg_client::Client;
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, get, thalweg};
 
-/// A planted defect of the broker, and a shim that can block syncs. Records that are acknowledged too early are then lost in
-/// the next power cut, however fast the disk is.
+/// A planted defect of the broker, and a shim that can block syncs. Records that are acknowledged
+/// too early are then lost in the next power cut, however fast the disk is.
 pub struct Planted {
     pub defect: &'static str,
     pub shim: Shim,
@@ -19,7 +19,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a broker with its data in `data` and its log next to `log`, optionally with a planted defect.
+    /// Starts a broker with its data in `data` and its log next to `log`, optionally with a planted
+    /// defect.
     pub fn start(data: &Path, log: &Path, planted: Option<&Planted>) -> Self {
         let mut command = thalweg();
         // Small, so that some cuts happen while files of the journal are reused.

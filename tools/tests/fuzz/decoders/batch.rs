@@ -35,8 +35,8 @@ pub(super) fn all() -> Vec<Decoder> {
     ]
 }
 
-/// Golden batches of all producers whose file names contain `part`. Only small ones, because mutating and decoding them is
-/// fast.
+/// Golden batches of all producers whose file names contain `part`. Only small ones, because
+/// mutating and decoding them is fast.
 fn batches(part: &str) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
     for producer in ["java", "python", "thalweg"] {

@@ -6,8 +6,8 @@ pub struct Decoder {
     pub name: &'static str,
     /// Valid inputs, written by real programs.
     pub seeds: Vec<Vec<u8>>,
-    /// Corrects checksums and lengths after a mutation, so that the decoder does not reject the input before it reaches the
-    /// mutated part.
+    /// Corrects checksums and lengths after a mutation, so that the decoder does not reject the
+    /// input before it reaches the mutated part.
     pub mend: fn(&mut Vec<u8>),
     /// Decodes the input and returns whether it was accepted.
     pub run: fn(&[u8]) -> bool,

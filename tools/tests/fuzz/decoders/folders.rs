@@ -1,7 +1,8 @@
-//! Whole folders with one damaged file: segments, indexes, checkpoints, the log and snapshot of the metadata, and
-//! the log of a voter.
+//! Whole folders with one damaged file: segments, indexes, checkpoints, the log and snapshot of the
+//! metadata, and the log of a voter.
 //!
-//! The first byte of an input selects the file of the golden folder that the rest of the input replaces.
+//! The first byte of an input selects the file of the golden folder that the rest of the input
+//! replaces.
 
 use std::cell::RefCell;
 use std::fs;
@@ -26,9 +27,9 @@ const JOURNAL: &str = "broker/storage/tests/golden/journal";
 const METADATA: &str = "broker/tests/golden/metadata/1/snapshot";
 const VOTER: &str = "broker/tests/golden/voter";
 
-/// A batch on disk of any size may decompress to 64 MiB. While a buffer grows by doubling, the old and the new one exist
-/// together, hence the factor 3/2. In 595 million executions, one input reached that: 855 bytes with a block that repeats a
-/// single byte.
+/// A batch on disk of any size may decompress to 64 MiB. While a buffer grows by doubling, the old
+/// and the new one exist together, hence the factor 3/2. In 595 million executions, one input
+/// reached that: 855 bytes with a block that repeats a single byte.
 const fn heap_bytes_max(length: usize) -> usize {
     UNCOMPRESSED_BYTES_MAX / 2 * 3 + 64 * 1024 + 48 * length
 }
@@ -164,14 +165,16 @@ fn log_directory(input: &[u8]) -> bool {
             return false;
         };
         let Ok(found) = dir.folders() else { return false };
-        // Skip the first partition: it only has small files. Its log is empty and would be rejected.
+        // Skip the first partition: it only has small files. Its log is empty and would be
+        // rejected.
         let partitions: Vec<TopicPartition> = found.partitions.keys().copied().skip(1).collect();
         let good = partitions.iter().filter(|at| open_log(&dir, **at, input.len()));
         good.count() == partitions.len()
     })
 }
 
-/// Opens a log with the state from its directory, or as if that state were missing, and reads everything.
+/// Opens a log with the state from its directory, or as if that state were missing, and reads
+/// everything.
 fn open_log(dir: &Arc<LogDir>, at: TopicPartition, length: usize) -> bool {
     let options = LogOptions {
         segment_bytes: 2048,

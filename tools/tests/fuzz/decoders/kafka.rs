@@ -16,7 +16,8 @@ static MESSAGES: LazyLock<Vec<Message>> = LazyLock::new(messages::all);
 
 pub(super) fn all() -> Vec<Decoder> {
     let decoder = |name, seeds, run| Decoder {
-        // An empty text has 1 byte on the wire and 24 in memory, and three times as many while its list grows.
+        // An empty text has 1 byte on the wire and 24 in memory, and three times as many while its
+        // list grows.
         heap_bytes_max: |length| 64 * 1024 + 72 * length,
         ..Decoder::quick(name, seeds, |_| {}, run)
     };
@@ -26,7 +27,8 @@ pub(super) fn all() -> Vec<Decoder> {
     ]
 }
 
-/// The golden messages of one direction. A response does not name its API and version, so their numbers precede it.
+/// The golden messages of one direction. A response does not name its API and version, so their
+/// numbers precede it.
 fn seeds(is_request: bool) -> Vec<Vec<u8>> {
     let files = golden::files("protocol/tests/golden/kafka", "messages.txt");
     let text = String::from_utf8_lossy(&files[0]);

@@ -1,6 +1,7 @@
 //! The records of groups and transactions in `__consumer_offsets`.
 //!
-//! An input is the length of the key in one byte, the key and the value. A record without a value is a tombstone.
+//! An input is the length of the key in one byte, the key and the value. A record without a value
+//! is a tombstone.
 
 use bytes::Bytes;
 use thalweg_broker::coordinator::Record;

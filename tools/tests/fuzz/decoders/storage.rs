@@ -1,4 +1,5 @@
-//! The small files of a log: producer snapshots, aborted and key indexes, epochs, the owners of partitions and directories, and file names.
+//! The small files of a log: producer snapshots, aborted and key indexes, epochs, the owners of
+//! partitions and directories, and file names.
 
 use thalweg_storage::{
     AbortedFile, EpochTable, FileName, FolderName, Identity, KeyRun, PartitionMetadata,
@@ -74,7 +75,8 @@ fn mend(bytes: &mut Vec<u8>) {
     bytes[2..6].copy_from_slice(&crc.to_be_bytes());
 }
 
-/// Sets the correct length and checksum, if the bytes look like a checkpoint file. Returns whether they do.
+/// Sets the correct length and checksum, if the bytes look like a checkpoint file. Returns whether
+/// they do.
 pub(super) fn mend_checkpoint(bytes: &mut [u8]) -> bool {
     const HEAD_BYTES: usize = 20;
     if !bytes.starts_with(b"THLW") || bytes.len() < HEAD_BYTES {

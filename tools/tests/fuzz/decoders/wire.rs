@@ -1,4 +1,5 @@
-//! Decoders for data from sockets: the preface, frames, and every message of the native protocol in both directions.
+//! Decoders for data from sockets: the preface, frames, and every message of the native protocol in
+//! both directions.
 
 use bytes::Bytes;
 use thalweg_protocol::frame::{
@@ -25,7 +26,8 @@ pub(super) fn all() -> Vec<Decoder> {
     ]
 }
 
-/// Reads a connection like the server: the preface, then frames within the limit that applies before the handshake.
+/// Reads a connection like the server: the preface, then frames within the limit that applies
+/// before the handshake.
 fn frames(bytes: &[u8]) -> bool {
     let protocol = WireProtocol::detect(bytes);
     let mut reader = FrameReader::new(HANDSHAKE_BYTES_MAX);

@@ -1,4 +1,5 @@
-//! The routes below `/v1`. A handler only converts: its logic and its JSON types are in `thalweg_operations`.
+//! The routes below `/v1`. A handler only converts: its logic and its JSON types are in
+//! `thalweg_operations`.
 
 mod cluster;
 mod groups;

@@ -36,7 +36,8 @@ pub(super) fn routes() -> Vec<Route> {
 
 #[derive(Deserialize, JsonSchema)]
 struct Reset {
-    /// Only this topic, or some of its partitions: `events`, `events:0,3`. By default all partitions that the group reads.
+    /// Only this topic, or some of its partitions: `events`, `events:0,3`. By default all
+    /// partitions that the group reads.
     #[serde(default)]
     topic: Vec<String>,
     /// To the first record that the log still has. Exactly one position must be given.
@@ -48,7 +49,8 @@ struct Reset {
     /// To this offset.
     #[schemars(with = "Option<i64>", range(min = 0))]
     to_offset: Option<String>,
-    /// To the first record with this timestamp or a later one: `2018-02-01T12:30:00Z`, `2018-02-01`, `@1517443200000`.
+    /// To the first record with this timestamp or a later one: `2018-02-01T12:30:00Z`,
+    /// `2018-02-01`, `@1517443200000`.
     to_time: Option<String>,
     /// To the first record that is not older than this: `1h`, `7d`.
     by_duration: Option<String>,
@@ -158,7 +160,8 @@ async fn commit(
 
 #[derive(Deserialize, JsonSchema)]
 struct Partitions {
-    /// A topic, or some of its partitions: `events`, `events:0,3`. No member may be subscribed to the topic.
+    /// A topic, or some of its partitions: `events`, `events:0,3`. No member may be subscribed to
+    /// the topic.
     #[schemars(length(min = 1))]
     topic: Vec<String>,
 }

@@ -4,7 +4,8 @@ use serde::Deserialize;
 
 use crate::error::HttpError;
 
-/// A query or a body that must be empty. Ignoring its content would let a request with `validate` make its change.
+/// A query or a body that must be empty. Ignoring its content would let a request with `validate`
+/// make its change.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NoParameters {}

@@ -110,7 +110,8 @@ impl Caller {
         &self.state.login_options
     }
 
-    /// The one value of this type for these credentials. It must not contain the caller, or neither would ever be dropped.
+    /// The one value of this type for these credentials. It must not contain the caller, or neither
+    /// would ever be dropped.
     pub(crate) fn cached<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
         let mut cached = self.state.cached.lock().unwrap_or_else(PoisonError::into_inner);
         let found = cached.iter().find_map(|value| Arc::clone(value).downcast::<T>().ok());

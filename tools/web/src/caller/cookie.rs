@@ -1,4 +1,5 @@
-//! The console's cookies: with a session's id or the token of `thalweg console`, and with a login at the provider.
+//! The console's cookies: with a session's id or the token of `thalweg console`, and with a login
+//! at the provider.
 
 use std::time::Duration;
 
@@ -6,7 +7,8 @@ use axum::http::header::{COOKIE, FORWARDED, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue};
 
 pub(super) struct Cookie {
-    /// Contains the port, because browsers share cookies between all ports of a host, and each broker has its own sessions.
+    /// Contains the port, because browsers share cookies between all ports of a host, and each
+    /// broker has its own sessions.
     name: String,
     is_secure: bool,
     pub(super) value: Option<String>,
@@ -14,12 +16,14 @@ pub(super) struct Cookie {
 
 impl Cookie {
     pub(super) fn read(name: &str, headers: &HeaderMap, is_https: bool) -> Self {
-        // A login has an origin even if the proxy adds no header. Other requests have none, so the name cannot depend on it.
+        // A login has an origin even if the proxy adds no header. Other requests have none, so the
+        // name cannot depend on it.
         let is_secure = is_https
             || headers.get(ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https://"));
         let host = headers.get(HOST).and_then(|host| host.to_str().ok());
         let port = host.and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
-        // With this prefix, a browser accepts the cookie neither over plain HTTP nor from a sibling domain.
+        // With this prefix, a browser accepts the cookie neither over plain HTTP nor from a sibling
+        // domain.
         let prefix = if is_https { "__Host-" } else { "" };
         let name = format!("{prefix}{name}-{}", port.unwrap_or_default());
         let value = headers.get_all(COOKIE).iter().find_map(|line| {
@@ -46,14 +50,16 @@ impl Cookie {
 
     fn header(&self, value: &str, lifetime: &str) -> HeaderValue {
         let secure = if self.is_secure { "; Secure" } else { "" };
-        // `Lax` lets a link in a chat open a page. The check of the origin stops all other foreign requests.
+        // `Lax` lets a link in a chat open a page. The check of the origin stops all other foreign
+        // requests.
         let text =
             format!("{}={value}; Path=/; HttpOnly; SameSite=Lax{secure}{lifetime}", self.name);
         HeaderValue::try_from(text).expect("the name and the token are ASCII")
     }
 }
 
-/// Whether the proxy next to the browser has ended TLS. A forged header only restricts the cookie of its sender.
+/// Whether the proxy next to the browser has ended TLS. A forged header only restricts the cookie
+/// of its sender.
 pub(super) fn is_forwarded_https(headers: &HeaderMap) -> bool {
     let first = |name: &str| headers.get(name)?.to_str().ok()?.split(',').next();
     let forwarded = first(FORWARDED.as_str()).and_then(|element| {

@@ -1,8 +1,9 @@
 //! The requests of one caller that wait for the jobs of one queue, in the order of their arrival.
 //!
-//! A request at the front of the line asks the brokers once. If there is no job, it waits for its turn to watch the queue.
-//! So an idle queue costs one poll, however long its line is, while a busy queue serves the whole front at a time. A
-//! deadline never cancels a request to a broker, which may have locked records.
+//! A request at the front of the line asks the brokers once. If there is no job, it waits for its
+//! turn to watch the queue. So an idle queue costs one poll, however long its line is, while a busy
+//! queue serves the whole front at a time. A deadline never cancels a request to a broker, which
+//! may have locked records.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -22,7 +23,8 @@ use crate::error::HttpError;
 /// The requests of a line that may ask the brokers at a time.
 const FRONT_MAX: usize = 32;
 
-/// The time beyond its deadline for which a request waits behind requests that the brokers have not answered yet.
+/// The time beyond its deadline for which a request waits behind requests that the brokers have not
+/// answered yet.
 const OVERTIME_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct Line {

@@ -1,6 +1,7 @@
 //! Keeps a [`Line`] for each caller and queue, and lets the lines of a caller share a few clients.
 //!
-//! These clients serve nothing else, because waits would fill the connections that acknowledge and publish.
+//! These clients serve nothing else, because waits would fill the connections that acknowledge and
+//! publish.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -16,8 +17,8 @@ use crate::error::HttpError;
 /// An idle line has one request in flight on a connection, which carries 64 by default.
 const LINES_PER_CLIENT_MAX: usize = 32;
 
-/// Each client has two connections to a broker, and its caller's acknowledgements need two more. By default a broker takes
-/// 1,000 connections from one address.
+/// Each client has two connections to a broker, and its caller's acknowledgements need two more. By
+/// default a broker takes 1,000 connections from one address.
 const CLIENTS_MAX: usize = 192;
 
 type Key = (CallerId, String);

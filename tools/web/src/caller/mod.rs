@@ -1,7 +1,8 @@
 //! Gives each request a client that has the rights of its caller, and no others.
 //!
-//! Owns the clients and the sessions of the console, and with them the callers' passwords and tokens, in memory only. Never
-//! decides whether credentials are right: the serving program checks them again for each request.
+//! Owns the clients and the sessions of the console, and with them the callers' passwords and
+//! tokens, in memory only. Never decides whether credentials are right: the serving program checks
+//! them again for each request.
 
 mod cache;
 mod client;

@@ -14,7 +14,8 @@ use crate::provider::RenewedToken;
 pub(super) enum Proof {
     /// From a header or the form.
     Given(Credentials),
-    /// From a login at the provider. The id outlasts a renewal, and so do the caller's client, streams and charts.
+    /// From a login at the provider. The id outlasts a renewal, and so do the caller's client,
+    /// streams and charts.
     Renewed(CallerId, Arc<RenewedToken>),
 }
 

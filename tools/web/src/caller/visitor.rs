@@ -69,7 +69,8 @@ impl Visitor {
         Ok((url, self.login_cookie.set_for(&login.to_cookie(), PendingLogin::AGE_MAX)))
     }
 
-    /// The login to which the callback belongs, and the value of the header `Set-Cookie` that ends that login.
+    /// The login to which the callback belongs, and the value of the header `Set-Cookie` that ends
+    /// that login.
     pub(crate) fn pending_login(
         &self,
         callback: &Callback,

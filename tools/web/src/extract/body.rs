@@ -69,7 +69,8 @@ impl AsRef<[u8]> for Budgeted {
     }
 }
 
-/// Charges bytes when they arrive, so that a request that only announces a large body takes nothing from others.
+/// Charges bytes when they arrive, so that a request that only announces a large body takes nothing
+/// from others.
 async fn receive(body: Body, bytes_max: usize, budget: &MemoryBudget) -> Result<Bytes, HttpError> {
     let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
     if announced > bytes_max {
@@ -100,7 +101,8 @@ fn too_large(bytes_max: usize) -> HttpError {
     HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", message)
 }
 
-/// A body in JSON, whatever its media type says: `curl -d` names the type of a form. An empty body stands for `{}`.
+/// A body in JSON, whatever its media type says: `curl -d` names the type of a form. An empty body
+/// stands for `{}`.
 pub(crate) struct JsonBody<T>(pub(crate) T);
 
 impl<T: DeserializeOwned> FromRequest<Web> for JsonBody<T> {

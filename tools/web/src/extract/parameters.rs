@@ -1,7 +1,7 @@
 //! Deserializes a query or a form as a struct.
 //!
-//! Unlike axum's extractor, it takes lists, and refuses unknown parameters and text that is not UTF-8: a misspelled filter
-//! or a replaced byte would give a wrong result that looks right.
+//! Unlike axum's extractor, it takes lists, and refuses unknown parameters and text that is not
+//! UTF-8: a misspelled filter or a replaced byte would give a wrong result that looks right.
 //!
 //! An unknown parameter is refused. Repeat a parameter that takes a list. An empty number counts as
 //! missing, except in a deletion or a reset. A flag without `=` is true, and an empty flag counts

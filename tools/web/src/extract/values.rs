@@ -3,7 +3,8 @@
 use serde::de::value::{Error, SeqDeserializer};
 use serde::de::{Deserializer, Error as _, IntoDeserializer, Visitor};
 
-/// All values of a parameter. Only lists and tuples take several. `None` stands for a name without `=`.
+/// All values of a parameter. Only lists and tuples take several. `None` stands for a name without
+/// `=`.
 #[derive(Clone, Copy)]
 pub(super) struct Values<'a>(pub(super) &'a [Option<&'a str>]);
 
@@ -16,8 +17,8 @@ impl<'a> Values<'a> {
     }
 }
 
-/// A check box sends `on`, and a name without a value stands for true. An empty value, as from an unset variable of a shell,
-/// is not true.
+/// A check box sends `on`, and a name without a value stands for true. An empty value, as from an
+/// unset variable of a shell, is not true.
 pub(super) fn boolean(text: Option<&str>) -> Option<bool> {
     match text {
         None | Some("true" | "on" | "1") => Some(true),

@@ -1,6 +1,7 @@
 //! Serves the style sheet, the scripts and the icon, which are part of the program.
 //!
-//! Their URLs contain a hash of all contents, so a browser may keep them for ever and still gets new ones after an upgrade.
+//! Their URLs contain a hash of all contents, so a browser may keep them for ever and still gets
+//! new ones after an upgrade.
 
 use std::sync::LazyLock;
 

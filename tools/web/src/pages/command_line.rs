@@ -91,7 +91,8 @@ impl<'a> CommandLine<'a> {
         words.join(" ")
     }
 
-    /// The script replaces this element's content while the user types in a form with `data-command`.
+    /// The script replaces this element's content while the user types in a form with
+    /// `data-command`.
     pub(super) fn markup(&self, viewer: &Viewer) -> Markup {
         html! { div.equivalent { (ui::command_line(&self.text(&viewer.command_options()))) } }
     }

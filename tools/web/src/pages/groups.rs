@@ -67,7 +67,8 @@ impl Sort {
     }
 }
 
-/// Coarse, so that groups which are behind only until their next commit keep their places. An unknown age counts as high.
+/// Coarse, so that groups which are behind only until their next commit keep their places. An
+/// unknown age counts as high.
 fn urgency(group: &Group) -> i64 {
     let unknown = if group.partitions.is_empty() { 0 } else { i64::MAX };
     group.age_ms().unwrap_or(unknown) / 10_000

@@ -1,8 +1,9 @@
 //! The pages of the console, which the server renders.
 //!
-//! A handler takes a [`viewer::Viewer`], builds markup from the parts in [`ui`], and wraps it with `Viewer::page`. Lists and
-//! charts come from the [`sampler`], so they wait for no broker. The script fetches an open page again every two seconds and
-//! updates the elements that have `data-live`; it never builds markup from data.
+//! A handler takes a [`viewer::Viewer`], builds markup from the parts in [`ui`], and wraps it with
+//! `Viewer::page`. Lists and charts come from the [`sampler`], so they wait for no broker. The
+//! script fetches an open page again every two seconds and updates the elements that have
+//! `data-live`; it never builds markup from data.
 
 mod access;
 mod assets;

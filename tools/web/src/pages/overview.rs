@@ -112,7 +112,8 @@ fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
     ])
 }
 
-/// The busiest topics are chosen by their rates, but drawn in the order of their names, so that each keeps its colour.
+/// The busiest topics are chosen by their rates, but drawn in the order of their names, so that
+/// each keeps its colour.
 fn writes(viewer: &Viewer, topics: &[&Topic]) -> Markup {
     let mut shown = topics.to_vec();
     shown.sort_by_key(|it| Reverse(it.records_per_second));

@@ -1,7 +1,9 @@
-//! Samples the cluster in the background, so that a page waits for no broker and its charts have a past.
+//! Samples the cluster in the background, so that a page waits for no broker and its charts have a
+//! past.
 //!
-//! Each set of credentials has its own sampler, which uses their client: no page can show more than its user may see. With
-//! logins, a sampler runs from the first visit until an hour after the last. Without logins, the only sampler always runs.
+//! Each set of credentials has its own sampler, which uses their client: no page can show more than
+//! its user may see. With logins, a sampler runs from the first visit until an hour after the last.
+//! Without logins, the only sampler always runs.
 //!
 //! That sampler asks every 2 seconds while a page is open. Otherwise it pauses 3 seconds for each
 //! broker, but at least 10, plus 20 ms for each partition.
@@ -25,7 +27,8 @@ use crate::caller::Caller;
 use crate::clock;
 use crate::web::Web;
 
-/// The pause between rounds while somebody has a page open, which is assumed for `WATCHED` after each request.
+/// The pause between rounds while somebody has a page open, which is assumed for `WATCHED` after
+/// each request.
 const PAUSE: Duration = Duration::from_secs(2);
 const WATCHED: Duration = Duration::from_secs(30);
 
@@ -45,7 +48,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Spans two commits of a consumer with the usual interval of 5 s.
 const RATE_WINDOW: Duration = Duration::from_secs(10);
 
-/// The interval at which a cluster is checked while the last check has passed. Each check opens a connection to every broker.
+/// The interval at which a cluster is checked while the last check has passed. Each check opens a
+/// connection to every broker.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The time after which a refused request is repeated. Each refusal is an entry in the audit log.
@@ -171,7 +175,8 @@ impl Worker {
     }
 
     fn is_wanted(&self) -> bool {
-        // The worker and its task each hold the sampler. A third owner is the caller, unless it has been evicted.
+        // The worker and its task each hold the sampler. A third owner is the caller, unless it has
+        // been evicted.
         let has_caller = Arc::strong_count(&self.sampler) > 2;
         self.is_permanent || (has_caller && self.sampler.was_visited_within(UNVISITED_MAX))
     }

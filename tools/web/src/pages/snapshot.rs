@@ -16,7 +16,8 @@ pub(crate) struct Snapshot {
     pub(crate) silence: Option<String>,
     /// Explanations why some groups are missing.
     pub(crate) groups_unknown: Vec<String>,
-    /// The refusal, if this user may not describe the cluster. The figures then have only topics and groups.
+    /// The refusal, if this user may not describe the cluster. The figures then have only topics
+    /// and groups.
     pub(super) refusal: Option<String>,
     /// The list of problems, unless it is not known.
     pub(super) health: Option<Arc<Health>>,
@@ -42,7 +43,8 @@ impl Snapshot {
         self.problems().find(|(_, problem)| problem.afflicts(topic))
     }
 
-    /// The gravest finding. The figures are newer than the list of problems, but only an empty list makes a cluster healthy.
+    /// The gravest finding. The figures are newer than the list of problems, but only an empty list
+    /// makes a cluster healthy.
     pub(super) fn verdict(&self) -> (Tone, String) {
         let figures = &self.figures;
         let have = |number: u32| if number == 1 { "has" } else { "have" };

@@ -12,7 +12,8 @@ use crate::error::HttpError;
 use crate::extract::Query;
 use crate::route::Route;
 
-/// Most transactions end within a second or two. An older transaction delays its readers noticeably.
+/// Most transactions end within a second or two. An older transaction delays its readers
+/// noticeably.
 const OLD_MS_MIN: u64 = 10_000;
 
 pub(super) fn routes() -> Vec<Route> {

@@ -26,7 +26,8 @@ pub(crate) struct Viewer {
     pub(crate) decoder: Decoder,
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) may_change: bool,
-    /// Whether the script asks, to update the live parts of an open page. It ignores all other parts.
+    /// Whether the script asks, to update the live parts of an open page. It ignores all other
+    /// parts.
     pub(crate) is_refresh: bool,
     /// The answer to a form cannot be fetched again.
     is_repeatable: bool,

@@ -1,7 +1,8 @@
 //! A login between the redirect to the provider and the browser's return.
 //!
-//! The browser keeps the login in a cookie, and the server keeps nothing. So logins that nobody finishes take no memory and
-//! displace no other login. State, nonce and PKCE's verifier are derived from the cookie's secret, which binds them to that browser.
+//! The browser keeps the login in a cookie, and the server keeps nothing. So logins that nobody
+//! finishes take no memory and displace no other login. State, nonce and PKCE's verifier are
+//! derived from the cookie's secret, which binds them to that browser.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -27,7 +28,8 @@ pub(crate) struct PendingLogin {
     pub(crate) next: String,
 }
 
-/// The parameters with which the provider sends the browser back. Providers add further parameters of their own.
+/// The parameters with which the provider sends the browser back. Providers add further parameters
+/// of their own.
 pub(crate) struct Callback(HashMap<String, String>);
 
 impl Callback {

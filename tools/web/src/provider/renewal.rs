@@ -19,7 +19,8 @@ pub(crate) struct RenewedToken {
     provider: Arc<dyn Provider>,
     subject: String,
     current: Mutex<String>,
-    /// Locked during a renewal, because a provider may end the login if a refresh token is used twice.
+    /// Locked during a renewal, because a provider may end the login if a refresh token is used
+    /// twice.
     renewal: tokio::sync::Mutex<Renewal>,
 }
 

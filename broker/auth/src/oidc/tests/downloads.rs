@@ -97,7 +97,8 @@ async fn withdrawn_key_ends_after_an_hour() {
     assert_eq!(broker.check(&old).await, Err(TokenError::UnknownKey));
 }
 
-/// Serves HTTPS with a certificate for `host`. `respond` gets the server's URL and the path, and returns status and body.
+/// Serves HTTPS with a certificate for `host`. `respond` gets the server's URL and the path, and
+/// returns status and body.
 async fn serve(host: &str, respond: fn(&str, &str) -> (u16, String)) -> Download {
     let authority = Authority::new("issuer", always()).unwrap();
     let identity = authority.issue_broker(&[host], always()).unwrap().identity().unwrap();

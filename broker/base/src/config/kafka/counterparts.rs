@@ -96,7 +96,8 @@ pub(super) const COUNTERPARTS: &[Counterpart] = &[
     ("producer.id.expiration.ms", "topic_defaults.producer.id.expiration.ms", Same),
 ];
 
-/// Kafka's settings that only make a setting of Thalweg together with others, each with that setting.
+/// Kafka's settings that only make a setting of Thalweg together with others, each with that
+/// setting.
 pub(super) const PARTS: &[(&str, &str)] = &[
     ("listeners", "listeners"),
     ("advertised.listeners", "listeners"),
@@ -111,8 +112,8 @@ pub(super) const PARTS: &[(&str, &str)] = &[
     ("controller.quorum.bootstrap.servers", "join"),
 ];
 
-/// Settings for which 0 is refused, each with the allowed values. Records would be deleted at once, or clients that
-/// Kafka keeps out would be admitted.
+/// Settings for which 0 is refused, each with the allowed values. Records would be deleted at once,
+/// or clients that Kafka keeps out would be admitted.
 const NEVER_ZERO: &[(&str, &str)] = &[
     ("topic_defaults.retention.ms", "a whole number of 1 or more, or -1 for no limit"),
     ("limits.connections_max", "1 or more: stop the broker to keep all clients out"),

@@ -47,8 +47,8 @@ impl Property {
         }
     }
 
-    /// The name as the user knows it. A line of a secret whose backslash is missing looks like a name, so only the
-    /// position of an unusual name is shown.
+    /// The name as the user knows it. A line of a secret whose backslash is missing looks like a
+    /// name, so only the position of an unusual name is shown.
     fn label(&self) -> String {
         let is_usual =
             |char: char| char.is_ascii_lowercase() || char.is_ascii_digit() || ".-_".contains(char);

@@ -3,7 +3,8 @@
 use super::counterparts::{COUNTERPARTS, Conversion, PARTS};
 use super::security::{counterpart, is_about_security};
 
-/// The beginnings of frequent names without a counterpart. A similar name of Thalweg would mean something else.
+/// The beginnings of frequent names without a counterpart. A similar name of Thalweg would mean
+/// something else.
 const WITHOUT_COUNTERPART: &[&str] = &[
     "log.cleaner.",
     "log.flush.",
@@ -19,7 +20,8 @@ const WITHOUT_COUNTERPART: &[&str] = &[
     "zookeeper.",
 ];
 
-/// Explains the unknown setting `key` if it is Kafka's, also in the spelling of a variable or in a section.
+/// Explains the unknown setting `key` if it is Kafka's, also in the spelling of a variable or in a
+/// section.
 pub(in crate::config) fn hint(key: &str) -> Option<String> {
     let key = key.to_ascii_lowercase().replace(['_', '-'], ".");
     let prefixes = ["kafka.cfg.", "kafka.", "topic.defaults."];

@@ -1,4 +1,5 @@
-//! Translates Kafka's listeners, which have names, to a list in which the position takes the place of the name.
+//! Translates Kafka's listeners, which have names, to a list in which the position takes the place
+//! of the name.
 //!
 //! - Advertised listeners are matched by name. Each broker orders its listeners in the same way:
 //!   `inter.broker.listener.name`, the others by name, the controller listener.
@@ -68,7 +69,8 @@ fn prefix(name: &str) -> String {
 pub(super) struct KafkaListeners {
     /// The setting that names them.
     pub(super) source: Property,
-    /// The listener between brokers, then the others by name, so that all brokers have the same order.
+    /// The listener between brokers, then the others by name, so that all brokers have the same
+    /// order.
     pub(super) for_clients: Vec<KafkaListener>,
     /// The listener at which other brokers find this one through the list of voters.
     pub(super) controller: Option<KafkaListener>,
@@ -77,7 +79,8 @@ pub(super) struct KafkaListeners {
 }
 
 impl KafkaListeners {
-    /// Takes the settings of listeners; `None` if there are none. `default_host` applies if they name only a port.
+    /// Takes the settings of listeners; `None` if there are none. `default_host` applies if they
+    /// name only a port.
     pub(super) fn take(
         settings: &mut KafkaSettings,
         machine: &Machine,
@@ -176,8 +179,8 @@ fn parse_one(item: &str) -> Option<(&str, Address)> {
     (!name.is_empty() && name.chars().all(is_part)).then_some((name, address))
 }
 
-/// The advertised address in the notation before Kafka 3, which many Compose files still have. A missing part is that of
-/// `host.name` or `port`.
+/// The advertised address in the notation before Kafka 3, which many Compose files still have. A
+/// missing part is that of `host.name` or `port`.
 fn take_legacy(settings: &mut KafkaSettings, default_host: &str) -> Option<Property> {
     let host = settings.take("advertised.host.name");
     if host.is_none() && settings.get("listeners").is_some() {
@@ -191,8 +194,8 @@ fn take_legacy(settings: &mut KafkaSettings, default_host: &str) -> Option<Prope
     Some(Property { value: format!("{PLAINTEXT}://{host}:{port}"), ..source.clone() })
 }
 
-/// The listeners if `listeners` is not set, with the setting that causes them. The images of Apache and Confluent open the
-/// advertised ports; Kafka itself opens `host.name` and `port`.
+/// The listeners if `listeners` is not set, with the setting that causes them. The images of Apache
+/// and Confluent open the advertised ports; Kafka itself opens `host.name` and `port`.
 fn take_implied(
     settings: &mut KafkaSettings,
     advertising: Option<&Property>,
@@ -236,7 +239,8 @@ fn default_listener(port: u16) -> Named {
     Named::from([(PLAINTEXT.to_owned(), Address::new("", port))])
 }
 
-/// Whether the map gives the listener that Kafka opens by default another protocol than its name says.
+/// Whether the map gives the listener that Kafka opens by default another protocol than its name
+/// says.
 fn secures_default_listener(map: &Property) -> bool {
     let found = protocols(map, &default_listener(DEFAULT_PORT), Some(map), &[]);
     !found.is_ok_and(|found| found.values().all(|protocol| protocol == PLAINTEXT))

@@ -1,9 +1,10 @@
 //! The settings of a Kafka broker, from a `server.properties` or from the variables of a container.
 //!
-//! Owns Kafka's names and notations, and their translation to Thalweg's settings, which are then checked like any
-//! others. Opens no file and no socket.
+//! Owns Kafka's names and notations, and their translation to Thalweg's settings, which are then
+//! checked like any others. Opens no file and no socket.
 //!
-//! Invariant: the value of a setting without a counterpart appears in no message, because it may be a secret.
+//! Invariant: the value of a setting without a counterpart appears in no message, because it may be
+//! a secret.
 
 mod counterparts;
 mod given;

@@ -50,7 +50,8 @@ pub fn parse_properties(path: &Path, text: &str) -> Result<Vec<Property>, Config
     logical_lines(text).into_iter().map(property).collect()
 }
 
-/// Joins continued lines, and leaves out comments and empty lines. Each has the number of its first line.
+/// Joins continued lines, and leaves out comments and empty lines. Each has the number of its first
+/// line.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
     let text = text.trim_start_matches('\u{FEFF}').replace("\r\n", "\n");
     let mut lines: Vec<(usize, String)> = Vec::new();

@@ -1,7 +1,8 @@
-//! Translates Kafka's controller quorum to `join`, so that the nodes of one Kafka cluster form one cluster.
+//! Translates Kafka's controller quorum to `join`, so that the nodes of one Kafka cluster form one
+//! cluster.
 //!
-//! The addresses of the voters are those of their controller listeners. Each broker opens that listener for other
-//! brokers, so the list is a common `join` list.
+//! The addresses of the voters are those of their controller listeners. Each broker opens that
+//! listener for other brokers, so the list is a common `join` list.
 
 use thalweg_protocol::BrokerId;
 
@@ -38,8 +39,8 @@ impl Quorum {
         self.voters.iter().map(|(_, address)| address)
     }
 
-    /// This node's address in the list: that of the first of `ids` that is listed, or one that leads to its controller
-    /// listener.
+    /// This node's address in the list: that of the first of `ids` that is listed, or one that
+    /// leads to its controller listener.
     pub(super) fn own_address(
         &self,
         ids: &[BrokerId],
@@ -82,8 +83,8 @@ pub(super) fn check_roles(settings: &mut KafkaSettings) -> Result<(), ConfigErro
     }
 }
 
-/// Handles a broker that finds its cluster through `ZooKeeper`, so that its settings do not name the other brokers.
-/// Returns an error if they show that there are others, and else a warning.
+/// Handles a broker that finds its cluster through `ZooKeeper`, so that its settings do not name
+/// the other brokers. Returns an error if they show that there are others, and else a warning.
 pub(super) fn check_zookeeper(settings: &KafkaSettings) -> Result<Option<String>, ConfigError> {
     const ADVICE: &str = "set `join` (THALWEG_JOIN) on all brokers to the list of their addresses";
     let Some(zookeeper) = settings.get("zookeeper.connect") else { return Ok(None) };

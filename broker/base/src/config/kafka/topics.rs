@@ -1,4 +1,5 @@
-//! Reads `KAFKA_CREATE_TOPICS`. Most images ignore that variable, so a value that was never valid must not stop a start.
+//! Reads `KAFKA_CREATE_TOPICS`. Most images ignore that variable, so a value that was never valid
+//! must not stop a start.
 //!
 //! Commas, semicolons, `|` and white space separate the topics, whatever
 //! `KAFKA_CREATE_TOPICS_SEPARATOR` is. A topic that needs more brokers than the cluster has is
@@ -53,8 +54,8 @@ pub(super) fn understood_topics(
     Raw::List(topics.iter().map(|topic| Raw::Text(topic.to_string())).collect())
 }
 
-/// A number that is missing or -1 stands for the default. A bare name must stand alone: among other words, it may be the
-/// value of an option.
+/// A number that is missing or -1 stands for the default. A bare name must stand alone: among other
+/// words, it may be the value of an option.
 fn topic(word: &str, is_alone: bool, default_partitions: &str) -> Option<WantedTopic> {
     let is_keyword = POLICIES.iter().chain(&SWITCHES).any(|it| word.eq_ignore_ascii_case(it));
     if word.starts_with('-') || is_keyword || !(is_alone || word.contains(':')) {

@@ -15,7 +15,8 @@ use crate::config::setting::{Collected, Raw, SourceSetting};
 
 const QUOTAS: &str = "clients have only the quotas of `thalweg quota`";
 
-/// Limits and features without a counterpart that keep no client out, each with the value that changes nothing, and with what happens here.
+/// Limits and features without a counterpart that keep no client out, each with the value that
+/// changes nothing, and with what happens here.
 const LOST_LIMITS: &[(&str, &str, &str)] = &[
     ("client.quota.callback.class", "", QUOTAS),
     ("log.cleaner.enable", "true", "topics with cleanup.policy=compact are compacted"),
@@ -30,7 +31,8 @@ const LOST_LIMITS: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// Adds the counterparts of `given` to `collected`, except those that `own` sets under Thalweg's names.
+/// Adds the counterparts of `given` to `collected`, except those that `own` sets under Thalweg's
+/// names.
 ///
 /// `may_open` says whether an authorizer that allows everyone may leave access open.
 pub(in crate::config) fn translate(
@@ -75,7 +77,8 @@ impl Translation<'_> {
         self.own(key).is_some_and(|raw| !is_empty(raw))
     }
 
-    /// Translates the settings that have a counterpart each. A setting that another one overrides remains as ignored.
+    /// Translates the settings that have a counterpart each. A setting that another one overrides
+    /// remains as ignored.
     fn counterparts(&mut self) {
         let mut applied = Vec::new();
         for &(name, key, conversion) in COUNTERPARTS {
@@ -106,7 +109,8 @@ impl Translation<'_> {
             .unwrap_or_else(|| BrokerConfig::default().default_partitions.to_string())
     }
 
-    /// Raises the memory for requests to the largest request, because Kafka has no such limit by default.
+    /// Raises the memory for requests to the largest request, because Kafka has no such limit by
+    /// default.
     fn make_room_for_requests(&mut self) {
         let memory = Limits::default().request_memory_bytes_max.bytes();
         let settings = &mut self.collected.settings;
@@ -120,8 +124,8 @@ impl Translation<'_> {
         }
     }
 
-    /// Warns if Kafka's settings describe a broker without its folder. Each image has a default of its own, at which a
-    /// volume may be mounted.
+    /// Warns if Kafka's settings describe a broker without its folder. Each image has a default of
+    /// its own, at which a volume may be mounted.
     fn check_folder(&mut self) {
         let is_translated = |key: &str| {
             self.collected.settings.iter().any(|it| it.key == key && it.alias.is_some())
@@ -164,7 +168,8 @@ impl Translation<'_> {
         Ok(())
     }
 
-    /// Thalweg's own listeners replace `host.name` and `port`, which then remain as ignored, whatever their values are.
+    /// Thalweg's own listeners replace `host.name` and `port`, which then remain as ignored,
+    /// whatever their values are.
     fn take_listeners(&mut self) -> Result<Option<KafkaListeners>, ConfigError> {
         let names: &[&str] = if self.has_own("listeners") { &["host.name", "port"] } else { &[] };
         let replaced: Vec<_> = names.iter().filter_map(|name| self.given.take(name)).collect();
@@ -176,7 +181,8 @@ impl Translation<'_> {
         listeners
     }
 
-    /// The host on which the broker listens if no setting names a host: this machine, or in a container all addresses.
+    /// The host on which the broker listens if no setting names a host: this machine, or in a
+    /// container all addresses.
     fn default_host(&self) -> &'static str {
         let default = self.collected.settings.iter().rfind(|it| it.key == "listeners");
         let is_on_network =
@@ -184,7 +190,8 @@ impl Translation<'_> {
         if is_on_network { "" } else { "127.0.0.1" }
     }
 
-    /// Sets `join`, unless this node is the only voter. Returns the controller listener if other brokers may need it.
+    /// Sets `join`, unless this node is the only voter. Returns the controller listener if other
+    /// brokers may need it.
     fn join(
         &mut self,
         quorum: &Quorum,

@@ -14,7 +14,8 @@ const PREFIX: &str = "KAFKA_";
 /// The prefix in Bitnami's image.
 pub(super) const BITNAMI_PREFIX: &str = "KAFKA_CFG_";
 
-/// Adds the variables to `settings`. Those that are no settings, such as `KAFKA_HEAP_OPTS`, end among the ignored ones.
+/// Adds the variables to `settings`. Those that are no settings, such as `KAFKA_HEAP_OPTS`, end
+/// among the ignored ones.
 pub(in crate::config) fn read_variables(
     environment: &[(String, String)],
     settings: &mut KafkaSettings,
@@ -23,7 +24,8 @@ pub(in crate::config) fn read_variables(
     // Bitnami's image has a meaning of its own for some variables with the shorter prefix.
     variables.sort_by_key(|(variable, _)| variable.starts_with(BITNAMI_PREFIX));
     for (variable, value) in variables {
-        // Compose passes a variable that is not defined as an empty one, which must not erase a value of the file.
+        // Compose passes a variable that is not defined as an empty one, which must not erase a
+        // value of the file.
         if let Some(name) = setting_name(variable).filter(|_| !value.trim().is_empty()) {
             let origin = Origin::Environment(variable.clone());
             settings.insert(Property { name, value: value.trim().to_owned(), origin });

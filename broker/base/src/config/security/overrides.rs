@@ -7,7 +7,8 @@ use super::tls::{TlsConfig, TlsMode};
 use super::values::InlinePassword;
 use crate::config::setting::{Raw, Value};
 
-/// The overrides of a listener. All but `logins` replace the setting of the same name in the section `tls`.
+/// The overrides of a listener. All but `logins` replace the setting of the same name in the
+/// section `tls`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListenerSecurity {
     /// Replaces `tls.mode`.
@@ -56,7 +57,8 @@ impl ListenerSecurity {
         fields.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
     }
 
-    /// The section `tls` as it applies to this listener. A certificate or a CA of its own comes with its own key and password.
+    /// The section `tls` as it applies to this listener. A certificate or a CA of its own comes
+    /// with its own key and password.
     pub(in crate::config) fn apply(&self, section: &TlsConfig) -> TlsConfig {
         let mut tls = section.clone();
         if self.cert_file.is_some() {

@@ -11,29 +11,36 @@ const PASSWORD: Allowed = Allowed::Form("a password in quotation marks");
 settings! {
     /// Encryption for clients, between brokers and on the HTTP port.
     pub struct TlsConfig in "tls" {
-        /// "optional" accepts connections with and without TLS on the same port, for a migration. "required" accepts
-        /// only TLS. "mutual" also demands a client certificate. Not set: "required" with a `cert_file`, else "off".
+        /// "optional" accepts connections with and without TLS on the same port, for a migration.
+        /// "required" accepts only TLS. "mutual" also demands a client certificate. Not set:
+        /// "required" with a `cert_file`, else "off".
         mode: Option<TlsMode> = None, Allowed::OneOf(TlsMode::NAMES);
-        /// This broker's certificate with its chain, as PEM, DER or PKCS#12. It must name the advertised hosts.
+        /// This broker's certificate with its chain, as PEM, DER or PKCS#12. It must name the
+        /// advertised hosts.
         cert_file: Option<PathBuf> = None, FILE;
         /// The certificate's private key. Not set: the key is in `cert_file`.
         key_file: Option<PathBuf> = None, FILE;
         /// The file with the password of an encrypted key or of a PKCS#12 key store.
         key_password_file: Option<PathBuf> = None, FILE;
-        /// That password itself, if there is no `key_password_file`. It is refused on the command line.
+        /// That password itself, if there is no `key_password_file`. It is refused on the command
+        /// line.
         key_password: Option<InlinePassword> = None, PASSWORD;
-        /// The CAs that have signed the certificates of the other brokers. Not set: the CAs of the system.
+        /// The CAs that have signed the certificates of the other brokers. Not set: the CAs of the
+        /// system.
         ca_file: Option<PathBuf> = None, FILE;
-        /// The CAs of client certificates. Such a certificate logs its user in. Not set: clients are not asked for one.
+        /// The CAs of client certificates. Such a certificate logs its user in. Not set: clients
+        /// are not asked for one.
         client_ca_file: Option<PathBuf> = None, FILE;
-        /// The file with the password of `ca_file` and `client_ca_file`, if they are PKCS#12 trust stores.
+        /// The file with the password of `ca_file` and `client_ca_file`, if they are PKCS#12 trust
+        /// stores.
         ca_password_file: Option<PathBuf> = None, FILE;
-        /// That password itself, if there is no `ca_password_file`. It is refused on the command line.
+        /// That password itself, if there is no `ca_password_file`. It is refused on the command
+        /// line.
         ca_password: Option<InlinePassword> = None, PASSWORD;
         /// Lists of revoked client certificates (CRLs), as PEM or DER.
         crl_file: Option<PathBuf> = None, FILE;
-        /// The part of a client certificate that is the user's name: its common name, or as in Kafka its whole subject,
-        /// such as `CN=billing,O=Example`.
+        /// The part of a client certificate that is the user's name: its common name, or as in
+        /// Kafka its whole subject, such as `CN=billing,O=Example`.
         principal: CertificateName = CertificateName::Cn, Allowed::OneOf(CertificateName::NAMES);
     }
 }

@@ -123,7 +123,8 @@ impl UserName {
     }
 }
 
-/// Commas do not separate these names: the parts of the certificate name `CN=a,O=b` would become two other users.
+/// Commas do not separate these names: the parts of the certificate name `CN=a,O=b` would become
+/// two other users.
 impl Value for Vec<UserName> {
     fn read(raw: &Raw) -> Option<Self> {
         let names: Vec<Raw> = match raw {

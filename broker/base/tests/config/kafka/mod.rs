@@ -1,4 +1,5 @@
-//! Kafka's settings have the effect that they have in Kafka, are named as ignored, or stop the start.
+//! Kafka's settings have the effect that they have in Kafka, are named as ignored, or stop the
+//! start.
 
 mod cluster;
 mod listeners;

@@ -97,7 +97,8 @@ impl Question<'_> {
         [Permission::Deny, Permission::Allow].into_iter().find(has)
     }
 
-    /// If any name is allowed, then so is a name of an ACL, or that name followed by a letter that no ACL has.
+    /// If any name is allowed, then so is a name of an ACL, or that name followed by a letter that
+    /// no ACL has.
     fn allows_any(self, model: &BTreeSet<Acl>) -> bool {
         let names = model.iter().map(|acl| &acl.pattern.name);
         let mut names = names.flat_map(|it| [it.clone(), format!("{it}z")]).chain(["z".to_owned()]);

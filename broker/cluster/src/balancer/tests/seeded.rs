@@ -1,4 +1,5 @@
-//! Random clusters that grow, shrink and lose a broker: the balancer ends at an even placement, and then writes nothing.
+//! Random clusters that grow, shrink and lose a broker: the balancer ends at an even placement, and
+//! then writes nothing.
 
 use fastrand::Rng;
 
@@ -6,7 +7,8 @@ use super::*;
 
 const RACKS: [&str; 3] = ["a", "b", "c"];
 
-/// A cluster in which brokers have joined between the creations of topics, and one broker may have left.
+/// A cluster in which brokers have joined between the creations of topics, and one broker may have
+/// left.
 struct History {
     world: World,
     topics: Vec<String>,

@@ -175,7 +175,8 @@ fn stopping_broker_hands_over() {
     assert_eq!(stop(&mut cluster, 2), ControllerResponse::Stopping { leaderships: 0 });
     cluster.check(3, &[1, 3], &[]);
     assert!(cluster.propose(&[1, 2, 3], &[]).is_err(), "it is registered only once");
-    // Without broker 3 the ISR would fall below the minimum, so it remains a member until it has stopped.
+    // Without broker 3 the ISR would fall below the minimum, so it remains a member until it has
+    // stopped.
     assert_eq!(stop(&mut cluster, 3), ControllerResponse::Stopping { leaderships: 0 });
     cluster.check(1, &[1, 3], &[]);
     assert_eq!(stop(&mut cluster, 1), ControllerResponse::Stopping { leaderships: 1 });

@@ -81,7 +81,8 @@ fn power_cut(cluster: &mut Cluster, broker: i32) {
     cluster.register(Registration { directories: vec![found], ..registration(broker) });
 }
 
-/// Another `topic_defaults.durability` of the controller must not make records count as synced that were only in memory.
+/// Another `topic_defaults.durability` of the controller must not make records count as synced that
+/// were only in memory.
 #[test]
 fn durability_is_that_of_the_topics_creation() {
     let mut cluster = Cluster::of(3);
@@ -101,7 +102,8 @@ fn durability_is_that_of_the_topics_creation() {
 #[test]
 fn synced_replica_stays_eligible_after_power_cut() {
     let mut cluster = after(&[-2, -3]);
-    // The last in-sync replica restarts uncleanly, then the eligible one cleanly, which is preferred.
+    // The last in-sync replica restarts uncleanly, then the eligible one cleanly, which is
+    // preferred.
     power_cut(&mut cluster, 1);
     cluster.check(-1, &[1], &[3]);
     assert_eq!(cluster.partition(0).recovering, ids(&[1]));
@@ -179,8 +181,9 @@ fn lost_tail_is_compared_and_not_expelled() {
     cluster.check(2, &[2], &[]);
 }
 
-/// The response to a broker's first report was lost. By the time it repeated the report, the replica led. It was expelled for
-/// the records that it had lost before, and the partition had no replica left to elect.
+/// The response to a broker's first report was lost. By the time it repeated the report, the
+/// replica led. It was expelled for the records that it had lost before, and the partition had no
+/// replica left to elect.
 #[test]
 fn lost_records_count_once_for_each_start() {
     for is_fenced_again in [false, true] {
@@ -296,7 +299,8 @@ fn epochs_rise_above_those_in_the_logs() {
     assert_eq!(cluster.partition(0).leader_epoch, LeaderEpoch::new(8));
 }
 
-/// Below `min.insync.replicas` the first leader commits nothing, so the empty replicas lack nothing.
+/// Below `min.insync.replicas` the first leader commits nothing, so the empty replicas lack
+/// nothing.
 #[test]
 fn new_partition_outlives_its_only_live_broker() {
     for (fenced, eligible) in [(&[3][..], &[][..]), (&[2, 3], &[2, 3])] {

@@ -46,7 +46,8 @@ fn stale_proposal_changes_nothing() {
     assert_eq!(cluster.image.index(), before);
 }
 
-/// Checks that the controller rejects the change with a higher partition epoch, and changes nothing else.
+/// Checks that the controller rejects the change with a higher partition epoch, and changes nothing
+/// else.
 #[track_caller]
 fn check_rejected(cluster: &mut Cluster, change: IsrChange) {
     let before = cluster.partition(0);

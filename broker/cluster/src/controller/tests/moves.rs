@@ -1,4 +1,5 @@
-//! Moves: their start, the conditions for their end, their cancellation, and other changes while they run.
+//! Moves: their start, the conditions for their end, their cancellation, and other changes while
+//! they run.
 
 use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode, PartitionIndex};
 
@@ -14,7 +15,8 @@ pub(super) fn start(to: &[i32], reason: MoveReason) -> MoveAction {
 }
 
 impl Cluster {
-    /// Five brokers, and the topic `t` with a partition on each of these lists. No partition is pinned.
+    /// Five brokers, and the topic `t` with a partition on each of these lists. No partition is
+    /// pinned.
     pub(super) fn with_lists(lists: &[&[i32]], configs: &[(&str, &str)]) -> Self {
         let mut cluster = Self::of(5);
         let replicas = (0..).zip(lists).map(|(index, it)| (PartitionIndex::new(index), ids(it)));

@@ -11,7 +11,8 @@ impl Cluster {
         self.unfence(broker, &[]);
     }
 
-    /// For each broker, the number of partitions of the topic in whose list of replicas it is at one of these positions.
+    /// For each broker, the number of partitions of the topic in whose list of replicas it is at
+    /// one of these positions.
     fn shares(&self, topic: &str, positions: std::ops::Range<usize>) -> Vec<usize> {
         let partitions = &self.image.topic_named(topic).unwrap().partitions;
         let share = |broker: BrokerId| {

@@ -79,8 +79,8 @@ fn only_replica_on_former_controller_is_offline() {
     cluster.check(1, &[1], &[]);
 }
 
-/// The controller was lost right after it had created the topic: the other replicas have folders, but the copy does not
-/// contain their directories.
+/// The controller was lost right after it had created the topic: the other replicas have folders,
+/// but the copy does not contain their directories.
 #[test]
 fn replicas_without_known_directories_are_compared() {
     let mut cluster = Cluster::of(3);
@@ -96,7 +96,8 @@ fn replicas_without_known_directories_are_compared() {
     cluster.check(3, &[3], &[]);
 }
 
-/// A replica that is being added or copied again must not replace the only one that has the records.
+/// A replica that is being added or copied again must not replace the only one that has the
+/// records.
 #[test]
 fn replica_that_was_never_in_sync_is_not_compared() {
     let mut cluster = Cluster::of(2);

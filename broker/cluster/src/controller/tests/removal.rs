@@ -100,7 +100,8 @@ fn incomplete_copy_continues_on_request() {
     assert_eq!(cluster.partition(0).unclean_epoch, cluster.partition(0).leader_epoch);
 }
 
-/// All brokers have lost power, and one of three does not return. The partition waits for its report.
+/// All brokers have lost power, and one of three does not return. The partition waits for its
+/// report.
 #[test]
 fn unclean_replica_may_have_the_last_records() {
     let mut cluster = Cluster::with_partition(&[("durability", "replicated")]);

@@ -42,7 +42,8 @@ fn spread_over_racks_and_leaders() {
     assert!(held.iter().all(|held| (14..=16).contains(held)), "{held:?}");
 }
 
-/// The broker may have deleted the folder of its former replica. Then the new one would stay offline.
+/// The broker may have deleted the folder of its former replica. Then the new one would stay
+/// offline.
 #[test]
 fn late_request_creates_no_later_replica() {
     let mut cluster = Cluster::of(3);
@@ -116,7 +117,8 @@ fn factor_grows_and_shrinks() {
         let second = if index % 2 == 0 { [1, 2, 3] } else { [1, 3, 2] };
         assert_eq!(partition.brokers().collect::<Vec<_>>(), ids(&second));
     }
-    // The first other replica that has caught up leads, because the controller leads only if no other can.
+    // The first other replica that has caught up leads, because the controller leads only if no
+    // other can.
     cluster.propose(&[1, 3], &[]).unwrap();
     cluster.check(3, &[1, 3], &[]);
     let before = cluster.partition(0).leader_epoch;

@@ -1,4 +1,5 @@
-//! A cluster from a backup: one replica that takes writes, and ids and epochs above those of the backup.
+//! A cluster from a backup: one replica that takes writes, and ids and epochs above those of the
+//! backup.
 
 use thalweg_base::config::TopicOverrides;
 use thalweg_protocol::{ProducerId, TimestampMs, TopicName};

@@ -89,7 +89,8 @@ fn topic_limit() {
     assert!(refusal.to_string().contains("there are 1 topics"), "{refusal}");
 }
 
-/// Checks replication factor and `min.insync.replicas` of a new topic if the request does not specify them.
+/// Checks replication factor and `min.insync.replicas` of a new topic if the request does not
+/// specify them.
 #[track_caller]
 fn check_defaults(
     brokers: i32,
@@ -220,7 +221,8 @@ fn refused_placement() {
     }
 }
 
-/// Applies changes of settings to topic `t`, and returns the settings that are stored for it afterwards.
+/// Applies changes of settings to topic `t`, and returns the settings that are stored for it
+/// afterwards.
 fn altered(
     cluster: &mut Cluster,
     replaces_configs: bool,

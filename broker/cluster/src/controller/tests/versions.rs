@@ -1,4 +1,5 @@
-//! The metadata version: it rises on request or after a delay, and nothing of a higher version is planned before.
+//! The metadata version: it rises on request or after a delay, and nothing of a higher version is
+//! planned before.
 
 use std::time::Duration;
 

@@ -59,8 +59,8 @@ fn pass(choice: &mut VoterSelection, cluster: &Cluster, seconds: Range<u64>) {
     }
 }
 
-/// Parses a row such as `1* 2b 3*-`: three brokers of which 1, the controller, and 3 vote; 2 is in rack b, and 3 is fenced.
-/// `!` means that it has been fenced for long, `x` that it was removed.
+/// Parses a row such as `1* 2b 3*-`: three brokers of which 1, the controller, and 3 vote; 2 is in
+/// rack b, and 3 is fenced. `!` means that it has been fenced for long, `x` that it was removed.
 fn parse(row: &str) -> (Cluster, VoterSelection) {
     let words: Vec<&str> = row.split(' ').collect();
     let racks = words.iter().map(|word| {

@@ -1,4 +1,5 @@
-//! Runs groups of brokers that start, ask each other, decide, stop and restart in every order. Answers get lost.
+//! Runs groups of brokers that start, ask each other, decide, stop and restart in every order.
+//! Answers get lost.
 //!
 //! There is never more than one cluster, and none before all brokers of the list were there.
 
@@ -273,7 +274,8 @@ fn unanswered(one: usize, count: usize) -> Vec<Option<ListedBroker>> {
     (0..count).map(|other| (other == one).then_some(ListedBroker::Itself)).collect()
 }
 
-/// Visits every state that `group` can reach. Returns the number of states, and whether a cluster was formed.
+/// Visits every state that `group` can reach. Returns the number of states, and whether a cluster
+/// was formed.
 fn visit_all(group: Group) -> (usize, bool) {
     let hasher = RandomState::new();
     let mut visited = HashSet::from([hasher.hash_one(&group)]);
@@ -332,7 +334,8 @@ fn random_groups_form_one_cluster() {
         };
         for _ in 0..random.usize(0..300) {
             let Some(event) = random.choice(group.events()) else { break };
-            // Too many stops would leave no time to find each other, and new addresses no time for a part of the group.
+            // Too many stops would leave no time to find each other, and new addresses no time for
+            // a part of the group.
             if !matches!(event, Event::Stop(_) | Event::Resolve(_)) || random.u8(..) < 32 {
                 group.apply(event);
                 group.check();

@@ -1,4 +1,5 @@
-//! Tests the signs of sickness, the length and the limits of quarantines, and a controller that the voters cannot reach.
+//! Tests the signs of sickness, the length and the limits of quarantines, and a controller that the
+//! voters cannot reach.
 
 use super::*;
 use crate::metadata::record::VotersChanged;
@@ -37,7 +38,8 @@ impl World {
         self.liveness.probed(id(broker), incarnation, &[found]);
     }
 
-    /// Three seconds in which the brokers in `heard` send heartbeats, and those in `blocked` answer no probe.
+    /// Three seconds in which the brokers in `heard` send heartbeats, and those in `blocked` answer
+    /// no probe.
     pub(super) fn block(&mut self, blocked: &[i32], heard: &[i32]) {
         self.pass(1, heard);
         for _ in 0..3 {

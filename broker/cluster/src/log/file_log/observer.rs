@@ -1,4 +1,5 @@
-//! The log as a copy of the controller's: it receives committed entries and snapshots, and stores the same bytes.
+//! The log as a copy of the controller's: it receives committed entries and snapshots, and stores
+//! the same bytes.
 
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
@@ -30,7 +31,8 @@ impl FileMetadataLog {
                 Err(MetadataLogError::Diverged { own: self.last(), controller: last })
             }
             MetadataPart::Snapshot { snapshot, from, total, piece } => {
-                // A part from byte 0 starts a new snapshot: the controller has dropped the previous one.
+                // A part from byte 0 starts a new snapshot: the controller has dropped the previous
+                // one.
                 let known = self.copied.take().filter(|(id, _)| from > 0 && *id == snapshot);
                 let mut bytes = known.map_or_else(Vec::new, |(_, bytes)| bytes);
                 if from != position(bytes.len()) {
@@ -54,8 +56,9 @@ impl FileMetadataLog {
         self.append_entries(&entries, &mut Vec::new())
     }
 
-    /// Like [`append_committed`](Self::append_committed). `effects` receives the effect of each entry as soon as it is stored.
-    /// A caller that tries again after an error passes the same arguments.
+    /// Like [`append_committed`](Self::append_committed). `effects` receives the effect of each
+    /// entry as soon as it is stored. A caller that tries again after an error passes the same
+    /// arguments.
     pub(crate) fn append_entries(
         &mut self,
         entries: &[Entry],
@@ -94,8 +97,9 @@ impl FileMetadataLog {
         Ok(())
     }
 
-    /// Stores the result of many entries as a snapshot, which takes a few syncs instead of one for each entry. Returns false if
-    /// the disk has no space for it: blocks are held in reserve for single entries.
+    /// Stores the result of many entries as a snapshot, which takes a few syncs instead of one for
+    /// each entry. Returns false if the disk has no space for it: blocks are held in reserve for
+    /// single entries.
     fn store_as_snapshot(&mut self, new: &[NewEntry<'_>]) -> Result<bool, MetadataLogError> {
         let Some(last) = new.last() else { return Ok(false) };
         let mut image = &last.image;

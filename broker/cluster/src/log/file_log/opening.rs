@@ -21,7 +21,8 @@ use crate::metadata::image::Image;
 const FILE_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 impl FileMetadataLog {
-    /// Opens the folder, or creates it. A torn tail is truncated. Damage is an error, and nothing is changed.
+    /// Opens the folder, or creates it. A torn tail is truncated. Damage is an error, and nothing
+    /// is changed.
     pub fn open(
         files: Arc<dyn FileSystem>,
         options: FileMetadataLogOptions,
@@ -29,8 +30,8 @@ impl FileMetadataLog {
         Self::open_synced(files, options, MetadataIndex::ZERO)
     }
 
-    /// Like [`open`](Self::open), for a log whose entries up to `synced` are known to have been synced. None of them can be
-    /// torn. The caller checks whether whole entries are missing.
+    /// Like [`open`](Self::open), for a log whose entries up to `synced` are known to have been
+    /// synced. None of them can be torn. The caller checks whether whole entries are missing.
     pub fn open_synced(
         files: Arc<dyn FileSystem>,
         options: FileMetadataLogOptions,
@@ -39,8 +40,8 @@ impl FileMetadataLog {
         let folder = options.folder.clone();
         log_folder::make(files.as_ref(), &folder)?;
         let found = log_folder::find(files.as_ref(), &folder)?;
-        // A process that was killed between a rename and the sync of the folder may have left the names only in the
-        // cache.
+        // A process that was killed between a rename and the sync of the folder may have left the
+        // names only in the cache.
         io(&folder, "sync the names in", files.sync_folder(&folder))?;
         let Snapshot { image, last } = read_snapshot(files.as_ref(), &folder, &found)?;
         let path = log_folder::path(&folder, found.base, Extension::Log);
@@ -111,7 +112,8 @@ fn read_snapshot(
     Ok(snapshot)
 }
 
-/// Opens the log file that continues the snapshot, or creates it if a crash came before its first entry.
+/// Opens the log file that continues the snapshot, or creates it if a crash came before its first
+/// entry.
 fn open_log_file(
     files: &Arc<dyn FileSystem>,
     path: &Path,

@@ -10,8 +10,8 @@ use crate::log::stored::{Entry, encode_snapshot};
 use crate::metadata::entry_id::EntryId;
 use crate::metadata::image::Image;
 
-/// The maximum size of the entries that are kept. An observer that lacks more copies a snapshot; it can no longer be
-/// checked whether its last entry belongs to this log.
+/// The maximum size of the entries that are kept. An observer that lacks more copies a snapshot; it
+/// can no longer be checked whether its last entry belongs to this log.
 const BYTES_MAX: usize = 1024 * 1024;
 
 /// Consecutive entries up to the last one.
@@ -93,7 +93,8 @@ impl RecentEntries {
         MetadataPart::Entries { entries }
     }
 
-    /// The part of the snapshot `known` after the bytes that are `copied`, or else the start of a later snapshot.
+    /// The part of the snapshot `known` after the bytes that are `copied`, or else the start of a
+    /// later snapshot.
     fn piece(
         &mut self,
         known: EntryId,
@@ -103,7 +104,8 @@ impl RecentEntries {
     ) -> MetadataPart {
         let (snapshot, bytes, from) = match (self.snapshot.take(), copied) {
             (Some((id, bytes)), Some(from)) if id == known => (id, bytes, from),
-            // Another observer is copying it. If each replaced the snapshot of the other, neither would ever finish.
+            // Another observer is copying it. If each replaced the snapshot of the other, neither
+            // would ever finish.
             (Some((id, bytes)), _) if id.index > known.index && id.index >= self.before.index => {
                 (id, bytes, 0)
             }

@@ -18,8 +18,9 @@ use super::Field;
 use crate::metadata::entry_id::{MetadataIndex, Term};
 use crate::metadata::image::{Partition, PartitionEpoch};
 
-/// Values of a fixed size are encoded as in the native protocol: integers big-endian, UUIDs as their 16 bytes, a `bool` as 0
-/// or 1. So are credentials, ACLs and quotas. The golden files of the metadata pin these bytes, too.
+/// Values of a fixed size are encoded as in the native protocol: integers big-endian, UUIDs as
+/// their 16 bytes, a `bool` as 0 or 1. So are credentials, ACLs and quotas. The golden files of the
+/// metadata pin these bytes, too.
 macro_rules! as_on_the_wire {
     ($($name:ident),* $(,)?) => {$(
         impl Field for $name {
@@ -100,7 +101,8 @@ impl Field for Bytes {
     }
 
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        // Copy: entries and responses are kept for long, and each slice would keep a connection's whole buffer.
+        // Copy: entries and responses are kept for long, and each slice would keep a connection's
+        // whole buffer.
         reader.bytes(what).map(|bytes| Self::copy_from_slice(&bytes))
     }
 }

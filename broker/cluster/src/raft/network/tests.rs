@@ -79,7 +79,8 @@ fn voter(number: i32) -> VoterId {
 }
 
 impl Switch {
-    /// Cuts a node off. It holds no election meanwhile, which would end the leader's term when it returns.
+    /// Cuts a node off. It holds no election meanwhile, which would end the leader's term when it
+    /// returns.
     fn take_away(&self, node: &Node) {
         node.raft.runtime_config().elect(false);
         *self.away.lock().unwrap() = Some(node.id);

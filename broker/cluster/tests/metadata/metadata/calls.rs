@@ -185,7 +185,8 @@ fn bodies_of_a_later_version_are_refused() {
     assert!(ClusterReply::decode(Bytes::from(body)).is_err());
 }
 
-/// The file has one line for each call, then for each reply. `BLESS=1` updates it; use that only to add lines.
+/// The file has one line for each call, then for each reply. `BLESS=1` updates it; use that only to
+/// add lines.
 #[test]
 fn calls_and_replies_keep_their_bytes() {
     let (calls, replies) = (calls(), replies());

@@ -1,4 +1,5 @@
-//! The committed entries of Raft in the copies of several voters: equal bytes, equal images, equal answers.
+//! The committed entries of Raft in the copies of several voters: equal bytes, equal images, equal
+//! answers.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};

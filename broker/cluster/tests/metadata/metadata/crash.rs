@@ -12,8 +12,8 @@ const SNAPSHOT_LOG_BYTES: u64 = 500;
 
 const SEEDS: u64 = 25;
 
-/// Proposes entries until the disk fails or all are written. Returns the last image that was answered, and the one that
-/// was being written.
+/// Proposes entries until the disk fails or all are written. Returns the last image that was
+/// answered, and the one that was being written.
 fn run(disk: &SimDisk, entries: &[Vec<Record>], known: &Arc<Image>) -> (Arc<Image>, Option<Image>) {
     let Ok(mut log) = open(disk, SNAPSHOT_LOG_BYTES) else {
         return (Arc::clone(known), None);
@@ -46,8 +46,8 @@ fn entries() -> Vec<Vec<Record>> {
     entries
 }
 
-/// Crashes repeatedly at the `nth` sync or write until all entries are written. Each crash keeps another subset of the
-/// unsynced data.
+/// Crashes repeatedly at the `nth` sync or write until all entries are written. Each crash keeps
+/// another subset of the unsynced data.
 fn check(seed: u64, nth: u64, at_write: bool) -> SimStats {
     let disk = disk(seed);
     let entries = entries();

@@ -189,8 +189,9 @@ fn failed_sync_ends_all_writes() {
     assert_eq!(disk.stats().syncs_failed, 1);
 }
 
-/// A sync fails and the process ends. The next process reads the entry from the page cache, where it looks clean.
-/// Unless it writes the entry again, the next power failure removes it, although later entries were answered.
+/// A sync fails and the process ends. The next process reads the entry from the page cache, where
+/// it looks clean. Unless it writes the entry again, the next power failure removes it, although
+/// later entries were answered.
 #[test]
 fn recovered_tail_is_synced_at_the_start() {
     let mut found = 0;
@@ -252,7 +253,8 @@ fn propose_topic(log: &mut FileMetadataLog, number: u32) -> Result<(), MetadataL
     propose(log, &[record]).map(drop)
 }
 
-/// On slow links the metadata changes between two pieces. Each observer then made the other one start anew.
+/// On slow links the metadata changes between two pieces. Each observer then made the other one
+/// start anew.
 #[test]
 fn observers_share_a_snapshot_while_the_log_grows() {
     let mut log = open(&disk(1), NEVER).unwrap();

@@ -1,12 +1,13 @@
-//! Golden files of each release: they can be opened with the same meaning, and this release writes the same bytes.
+//! Golden files of each release: they can be opened with the same meaning, and this release writes
+//! the same bytes.
 //!
-//! `tests/golden/metadata/1` is from an early build, with format 1 and metadata version 1. Its `log` contains the
-//! entries of [`every_kind`] in one file; its `snapshot` is the folder after a snapshot of the first seven entries,
-//! followed by the other five. `tests/golden/metadata/2` has both with format 2, followed by the entries of
-//! [`later_kinds`]; in `tests/golden/metadata/3`, those of [`quorum_kinds`] follow, with metadata version 3. In
-//! `tests/golden/metadata/4` those of [`operations_kinds`] follow, and the snapshot includes all entries.
-//! `tests/golden/metadata/5` adds those of [`defaults_kinds`] in the same way, and `6` those of
-//! [`witnesses_kinds`].
+//! `tests/golden/metadata/1` is from an early build, with format 1 and metadata version 1. Its
+//! `log` contains the entries of [`every_kind`] in one file; its `snapshot` is the folder after a
+//! snapshot of the first seven entries, followed by the other five. `tests/golden/metadata/2` has
+//! both with format 2, followed by the entries of [`later_kinds`]; in `tests/golden/metadata/3`,
+//! those of [`quorum_kinds`] follow, with metadata version 3. In `tests/golden/metadata/4` those of
+//! [`operations_kinds`] follow, and the snapshot includes all entries. `tests/golden/metadata/5`
+//! adds those of [`defaults_kinds`] in the same way, and `6` those of [`witnesses_kinds`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -101,7 +102,8 @@ fn format_1_is_continued() {
     check_same(temp.path(), "1/log");
 }
 
-/// The first start of this release continues the data of metadata version 1, and can read its own entries again.
+/// The first start of this release continues the data of metadata version 1, and can read its own
+/// entries again.
 #[test]
 fn first_start_upgrades_the_records() {
     for name in ["1/log", "1/snapshot"] {

@@ -1,4 +1,5 @@
-//! The worker and its handle: responses follow the image, deadlines are kept, and ids are never assigned twice.
+//! The worker and its handle: responses follow the image, deadlines are kept, and ids are never
+//! assigned twice.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -161,8 +162,8 @@ fn ids(rounds: u64) -> Vec<ProducerId> {
     ids
 }
 
-/// The response was lost, and the controller has restarted since. The repeated request must not fail because the topic
-/// already exists.
+/// The response was lost, and the controller has restarted since. The repeated request must not
+/// fail because the topic already exists.
 #[test]
 fn repeated_request_gets_the_first_response_after_a_restart() {
     let disk = disk(1);
@@ -335,7 +336,8 @@ fn deadlines_and_full_queue() {
             timeout *= 2;
         }
         is_begun.recv().unwrap();
-        // The next two requests fill the queue until they are abandoned, so the one after them is refused.
+        // The next two requests fill the queue until they are abandoned, so the one after them is
+        // refused.
         let create = |name: &'static str, timeout| {
             let handle = handle.clone();
             async move { handle.create_topics(vec![new_topic(name)], false, timeout).await }

@@ -1,4 +1,5 @@
-//! The log of a voter: every vote and entry that it has confirmed is there after a power failure at any write.
+//! The log of a voter: every vote and entry that it has confirmed is there after a power failure at
+//! any write.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -335,7 +336,8 @@ fn gap_in_a_voters_log_is_refused() {
     assert!(refused.to_string().contains("found entry 8, expected 7"), "{refused}");
 }
 
-/// A snapshot has replaced entries of an earlier leader, and the broker was killed before they were removed.
+/// A snapshot has replaced entries of an earlier leader, and the broker was killed before they were
+/// removed.
 #[test]
 fn purge_removes_entries_of_an_earlier_leader() {
     let mut log = create(&disk_with_metadata(1));

@@ -16,8 +16,9 @@ use thalweg_storage::fs::FileSystem;
 
 use super::sample::{disk, folder, open};
 
-/// The tests leave out entries that they do not look at, and repeat some that were purged. Raft never does, and our log refuses
-/// it. So this fills the gaps with blank entries, and skips the others.
+/// The tests leave out entries that they do not look at, and repeat some that were purged. Raft
+/// never does, and our log refuses it. So this fills the gaps with blank entries, and skips the
+/// others.
 #[derive(Debug)]
 struct Gapless<T>(T);
 

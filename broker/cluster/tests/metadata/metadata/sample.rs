@@ -365,7 +365,8 @@ pub(crate) fn witnesses_kinds() -> Vec<Vec<Record>> {
     ]
 }
 
-/// A head with objects, a head without objects, and the removal of a head. No two fields have the same value.
+/// A head with objects, a head without objects, and the removal of a head. No two fields have the
+/// same value.
 fn heads() -> Vec<(TopicPartition, Option<Head>)> {
     let at = |index| TopicPartition::new(topic_id(0xa4), PartitionIndex::new(index));
     let (first, end, epoch) = (Offset::new(70), Offset::new(80), LeaderEpoch::new(3));

@@ -1,11 +1,13 @@
-//! Three brokers agree on the metadata although their network fails, they lose power, and one loses its disk.
+//! Three brokers agree on the metadata although their network fails, they lose power, and one loses
+//! its disk.
 //!
-//! `process` runs the real code of `cluster/`: joining, heartbeats, fencing, the choice of voters, elections, `openraft`, the
-//! metadata thread, and both logs. `turmoil` simulates the network and the time, `SimDisk` the disks. All brokers reserve
-//! producer ids all the time, and `observed` checks what they see.
+//! `process` runs the real code of `cluster/`: joining, heartbeats, fencing, the choice of voters,
+//! elections, `openraft`, the metadata thread, and both logs. `turmoil` simulates the network and
+//! the time, `SimDisk` the disks. All brokers reserve producer ids all the time, and `observed`
+//! checks what they see.
 //!
-//! `SEED=7` repeats the faults of a history, and `N=50` runs fifty from there. The threads that write the logs are real, so
-//! the order of events still differs from run to run.
+//! `SEED=7` repeats the faults of a history, and `N=50` runs fifty from there. The threads that
+//! write the logs are real, so the order of events still differs from run to run.
 
 mod network;
 mod observed;

@@ -67,7 +67,8 @@ impl Observed {
         self.snapshots += u64::from(has_skipped);
     }
 
-    /// No acknowledged change is lost: a controller that lacked one would assign the same ids again.
+    /// No acknowledged change is lost: a controller that lacked one would assign the same ids
+    /// again.
     pub fn received(&mut self, broker: BrokerId, mut block: ProducerIdBlock) {
         let first = block.take().unwrap();
         if !self.blocks.insert(first) {

@@ -1,4 +1,5 @@
-//! The process of a broker without partitions. It starts in the same order as in `server/start/join.rs`.
+//! The process of a broker without partitions. It starts in the same order as in
+//! `server/start/join.rs`.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -195,7 +196,8 @@ impl Process {
         start_role(&found, [], CLUSTER).unwrap()
     }
 
-    /// Starts the metadata thread and the node. The handle changes the metadata only while this broker is the controller.
+    /// Starts the metadata thread and the node. The handle changes the metadata only while this
+    /// broker is the controller.
     async fn start_metadata(
         &self,
         log: FileMetadataLog,

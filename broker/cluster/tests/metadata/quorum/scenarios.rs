@@ -1,4 +1,5 @@
-//! Sequences of faults that random histories rarely have. Most of them also run with a planted defect, and must then fail.
+//! Sequences of faults that random histories rarely have. Most of them also run with a planted
+//! defect, and must then fail.
 
 use std::time::Duration;
 
@@ -104,7 +105,8 @@ fn replaced_controller_answers_no_heartbeat_unless_defective() {
     check(scenario, Defect::AnswerUnconfirmed, "a heartbeat was answered");
 }
 
-/// Two voters commit changes. Then one of them is down, and the other one has lost its log and knows as little as the third.
+/// Two voters commit changes. Then one of them is down, and the other one has lost its log and
+/// knows as little as the third.
 #[test]
 fn voter_without_its_log_does_not_vote_unless_defective() {
     let scenario: Scenario = |world, controller, [blank, behind]| {
@@ -127,11 +129,12 @@ fn voter_without_its_log_does_not_vote_unless_defective() {
     check(scenario, Defect::BlankVoterVotes, "another image");
 }
 
-/// The controller leaves the voters, and asks at once to be a voter again, until that fails with `expected`. Returns the world
-/// and the former controller.
+/// The controller leaves the voters, and asks at once to be a voter again, until that fails with
+/// `expected`. Returns the world and the former controller.
 fn leave_and_return(expected: &str) -> (World, BrokerId) {
     let mut outcomes = Vec::new();
-    // If the threads that write the logs are slow, the controller may change or step down meanwhile.
+    // If the threads that write the logs are slow, the controller may change or step down
+    // meanwhile.
     for seed in 1..=20 {
         let mut world = World::new(seed);
         world.converge().unwrap();
@@ -166,7 +169,8 @@ fn controller_whose_raft_panics_by_a_defect_is_replaced() {
 #[test]
 fn start_that_overtakes_the_last_one_may_try_again() {
     let mut world = World::new(1);
-    // If the threads that write the logs are slow, the controller may change meanwhile. Then try with another broker.
+    // If the threads that write the logs are slow, the controller may change meanwhile. Then try
+    // with another broker.
     for broker in (4..24).map(BrokerId::new) {
         world.converge().unwrap();
         let controller = world.image().controller();
@@ -208,7 +212,8 @@ fn late_registration_makes_no_disk_an_older_copy() {
     register(4, &[1, 4], Some(third)).expect("a running process starts from an older copy");
 }
 
-/// Registers a start of a fourth broker. Fails with the epoch that the controller wants to have confirmed.
+/// Registers a start of a fourth broker. Fails with the epoch that the controller wants to have
+/// confirmed.
 fn register(
     world: &mut World,
     incarnation: u64,

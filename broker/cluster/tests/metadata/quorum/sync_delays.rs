@@ -1,6 +1,7 @@
 //! Makes the syncs of Raft's logs take simulated time.
 //!
-//! The syncs of the copies cannot: they run on Tokio's blocking threads, during which the simulated time stands still.
+//! The syncs of the copies cannot: they run on Tokio's blocking threads, during which the simulated
+//! time stands still.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex};

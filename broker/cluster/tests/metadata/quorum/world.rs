@@ -117,7 +117,8 @@ impl World {
         self.until("all brokers vote", Self::all_vote)
     }
 
-    /// Whether each broker is unfenced and knows three voters, of which it is one with the log that it has.
+    /// Whether each broker is unfenced and knows three voters, of which it is one with the log that
+    /// it has.
     fn all_vote(&self) -> bool {
         self.machines.iter().all(|machine| {
             let image = self.observer.get().newest.get(&machine.broker).cloned();
@@ -146,7 +147,8 @@ impl World {
             3 => self.sim.hold(host(one), host(other)),
             4 => self.sim.set_link_max_message_latency(host(one), host(other), SLOW_DELAY_MAX),
             5 | 6 => self.cut_power(one),
-            // With two disks lost, or one before there are three voters, the majority would be lost for good.
+            // With two disks lost, or one before there are three voters, the majority would be lost
+            // for good.
             7 if self.lost_disks == 0 && self.all_vote() => {
                 let disk = blank_disk(self.random.u64(..));
                 self.replace_disk(one, disk);
@@ -239,7 +241,8 @@ impl World {
         term
     }
 
-    /// Sends one call from a machine that no fault separates from the brokers. The receiver gets the reply, if there is one.
+    /// Sends one call from a machine that no fault separates from the brokers. The receiver gets
+    /// the reply, if there is one.
     pub fn call_from_outside(
         &mut self,
         broker: BrokerId,

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use crate::groups::checks::demand;
 use crate::histories::Verdict;
 
-/// The assignments that members got, by generation. Survives reloads of the coordinator, like the members' memory.
+/// The assignments that members got, by generation. Survives reloads of the coordinator, like the
+/// members' memory.
 #[derive(Debug, Default)]
 pub struct Told {
     /// The owner of each partition.
@@ -17,8 +18,8 @@ pub struct Told {
 }
 
 impl Told {
-    /// A member got its assignment, which the leader had computed in generation `computed`. A static member is the same
-    /// owner after a restart.
+    /// A member got its assignment, which the leader had computed in generation `computed`. A
+    /// static member is the same owner after a restart.
     pub fn assigned(
         &mut self,
         generation: i32,

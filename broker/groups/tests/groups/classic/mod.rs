@@ -1,10 +1,10 @@
 //! Tests of classic groups, as pure state machines: random histories, and single rules.
 //!
-//! `sim` connects the real [`thalweg_groups::Groups`] with clients that behave like those of Kafka: they
-//! join, fetch assignments, commit, pause, lose their connection, crash, and return with their instance id. The
-//! coordinator is reloaded from its records, sometimes without the last ones. After every step, the guarantees in
-//! `checks` are compared with what the clients were told. One seed is one history; `SEED=7` repeats it, and `N=50` runs
-//! fifty from there.
+//! `sim` connects the real [`thalweg_groups::Groups`] with clients that behave like those of Kafka:
+//! they join, fetch assignments, commit, pause, lose their connection, crash, and return with their
+//! instance id. The coordinator is reloaded from its records, sometimes without the last ones.
+//! After every step, the guarantees in `checks` are compared with what the clients were told. One
+//! seed is one history; `SEED=7` repeats it, and `N=50` runs fifty from there.
 
 use crate::histories;
 

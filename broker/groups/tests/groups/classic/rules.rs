@@ -719,7 +719,8 @@ fn one_new_member_replaces_neither_of_two_absent_ones() {
     assert_eq!(tester.join(rejoin(&leader)).members.len(), 3);
 }
 
-/// After a crash between two batches of one round, some members have an assignment that nobody knows.
+/// After a crash between two batches of one round, some members have an assignment that nobody
+/// knows.
 #[test]
 pub fn half_of_an_assignment_is_replaced() {
     let mut tester = Tester::new();

@@ -22,8 +22,9 @@ const STEP_MS: u64 = 200;
 /// The duration of the faults.
 const WILD_MS: u64 = 8_000;
 
-/// The time after the last fault by which the group must be stable: a session timeout for members that are gone, then a
-/// rebalance of the others, and the same once more for members that have joined meanwhile.
+/// The time after the last fault by which the group must be stable: a session timeout for members
+/// that are gone, then a rebalance of the others, and the same once more for members that have
+/// joined meanwhile.
 const CALM_MS: u64 = 2 * (SESSION_MS as u64 + REBALANCE_MS as u64) + 2_000;
 
 thalweg_harness::totals! {
@@ -130,7 +131,8 @@ impl<'a> Sim<'a> {
         }
     }
 
-    /// Commits an offset, so that the group stays when it has no members. Otherwise its generations would begin again.
+    /// Commits an offset, so that the group stays when it has no members. Otherwise its generations
+    /// would begin again.
     fn commit_from_outside(&mut self) -> Verdict {
         let commit = self.clients[0].commit_from_outside();
         let round = with_context(&self.world, 0, |context| self.state.round(vec![commit], context));
@@ -367,7 +369,8 @@ impl<'a> Sim<'a> {
         Ok(())
     }
 
-    /// Closes a client's connection. Its undelivered requests are lost, and the broker notices it some time later.
+    /// Closes a client's connection. Its undelivered requests are lost, and the broker notices it
+    /// some time later.
     fn close(&mut self, place: usize) {
         let client = &mut self.clients[place];
         if client.is_up {
@@ -389,7 +392,8 @@ impl<'a> Sim<'a> {
         }
     }
 
-    /// Checks that the group is stable, that every partition has one reader, and that no request is pending.
+    /// Checks that the group is stable, that every partition has one reader, and that no request is
+    /// pending.
     fn check_settled(&mut self) -> Verdict {
         let round = with_context(&self.world, self.now, |context| {
             self.state.round(vec![Request::Describe(GROUP.to_owned())], context)
@@ -399,7 +403,8 @@ impl<'a> Sim<'a> {
             other => return Err(format!("the group cannot be described: {other:?}")),
         };
         let up: Vec<&Client> = self.clients.iter().filter(|client| client.is_up).collect();
-        // A late join of a dead client may have fenced the last one, which had the same instance id.
+        // A late join of a dead client may have fenced the last one, which had the same instance
+        // id.
         let expected = if up.is_empty() { GroupState::Empty } else { GroupState::Stable };
         demand(described.state == expected, || format!("not {expected:?}: {described:?}"))?;
         if up.is_empty() {

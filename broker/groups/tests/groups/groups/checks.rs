@@ -24,7 +24,8 @@ impl Log {
         self.records.extend(records.iter().map(|record| (record.key(), record.value())));
     }
 
-    /// Loads the log, complete or compacted: then with only the last record of each key, and without tombstones.
+    /// Loads the log, complete or compacted: then with only the last record of each key, and
+    /// without tombstones.
     pub fn load(&self, options: &std::sync::Arc<GroupOptions>, compacted: bool) -> ShardState {
         let mut state =
             ShardState::new(std::sync::Arc::clone(options), TransactionOptions::default());
@@ -106,8 +107,8 @@ impl Written {
 
 /// Checks that each partition has at most one reader among the current members.
 pub fn one_reader(groups: &Groups, clients: &[Client]) -> Verdict {
-    // A fenced client that does not know it yet continues to read. It is not a member, even if an old message has made
-    // its id join again.
+    // A fenced client that does not know it yet continues to read. It is not a member, even if an
+    // old message has made its id join again.
     let is_member = |c: &Client| groups.accepts(GROUP, &c.member(), c.epoch);
     let mut readers: BTreeMap<TopicPartition, String> = BTreeMap::new();
     for client in clients.iter().filter(|client| client.is_up && is_member(client)) {

@@ -1,5 +1,5 @@
-//! A simulated client that is a member: it sends heartbeats, reads, commits, and releases partitions, and knows only
-//! what the responses contain.
+//! A simulated client that is a member: it sends heartbeats, reads, commits, and releases
+//! partitions, and knows only what the responses contain.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,9 +41,9 @@ pub struct Client {
     pub place: usize,
     pub instance: Option<String>,
     pub subscription: Subscription,
-    /// Whether it behaves like a Kafka consumer: it reports its partitions only after its target has changed or a heartbeat has
-    /// failed, releases partitions only after its last commit, and ignores those of topics that no longer exist when it gets
-    /// them.
+    /// Whether it behaves like a Kafka consumer: it reports its partitions only after its target
+    /// has changed or a heartbeat has failed, releases partitions only after its last commit, and
+    /// ignores those of topics that no longer exist when it gets them.
     pub is_kafka: bool,
     /// The last target of a Kafka consumer.
     known: BTreeSet<TopicPartition>,
@@ -67,7 +67,8 @@ pub struct Client {
     next_beat: u64,
     pub paused_until: u64,
     pub is_up: bool,
-    /// The time at which the last commit of this member arrives. They remain in order, because they use one connection.
+    /// The time at which the last commit of this member arrives. They remain in order, because they
+    /// use one connection.
     pub commit_arrives: u64,
     pub drain_ms_max: u64,
 }

@@ -1,4 +1,5 @@
-//! Planted defects in the pure core. Each must be detected by a rule or the simulation, which pass without it.
+//! Planted defects in the pure core. Each must be detected by a rule or the simulation, which pass
+//! without it.
 
 use thalweg_foundation::defects::Defect;
 use thalweg_foundation::invariants::panic_on_this_thread;

@@ -110,7 +110,8 @@ fn repeated_partition_gets_two_results() {
     assert_eq!(tester.committed(two).offset, Offset::new(6));
 }
 
-/// With many patterns in use, a change must not compile all of them again, which would use a whole core.
+/// With many patterns in use, a change must not compile all of them again, which would use a whole
+/// core.
 #[test]
 #[ignore = "slow: takes seconds"]
 fn pattern_is_compiled_only_once() {

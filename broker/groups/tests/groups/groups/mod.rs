@@ -1,10 +1,10 @@
 //! Tests of the coordinator's pure core: random histories, single rules, and the stored records.
 //!
-//! `sim` connects the real [`thalweg_groups::Groups`] with clients that join, leave, pause longer than
-//! their session, restart and commit late. The network delays, duplicates and loses messages, topics grow and
-//! disappear, and the coordinator is reloaded from its records, sometimes without the last ones. After every step,
-//! `checks` compares the guarantees with the actual behaviour of the clients. One seed is one history; `SEED=7` repeats
-//! it, and `N=50` runs fifty from there.
+//! `sim` connects the real [`thalweg_groups::Groups`] with clients that join, leave, pause longer
+//! than their session, restart and commit late. The network delays, duplicates and loses messages,
+//! topics grow and disappear, and the coordinator is reloaded from its records, sometimes without
+//! the last ones. After every step, `checks` compares the guarantees with the actual behaviour of
+//! the clients. One seed is one history; `SEED=7` repeats it, and `N=50` runs fifty from there.
 
 use crate::histories;
 

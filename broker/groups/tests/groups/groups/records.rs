@@ -1,4 +1,5 @@
-//! The records of a shard: golden bytes of every kind, and records from later releases or damaged ones.
+//! The records of a shard: golden bytes of every kind, and records from later releases or damaged
+//! ones.
 
 use std::fmt::Write as _;
 use std::path::Path;

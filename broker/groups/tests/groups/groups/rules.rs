@@ -214,8 +214,8 @@ pub fn old_report_does_not_confirm_a_revocation() {
     assert_eq!(target(&waiting), Some(vec![]), "a still reads it");
 }
 
-/// Kafka's consumers report their partitions only after a change or a failed heartbeat. One that never heard of a partition
-/// would not notice that it has to release it.
+/// Kafka's consumers report their partitions only after a change or a failed heartbeat. One that
+/// never heard of a partition would not notice that it has to release it.
 #[test]
 pub fn lost_assignment_is_repeated_before_its_revocation() {
     let mut tester = Tester::new();
@@ -240,7 +240,8 @@ pub fn lost_assignment_is_repeated_before_its_revocation() {
     assert!(revoked.epoch > lost.epoch, "{revoked:?}");
 }
 
-/// librdkafka ignores partitions of a topic whose name it never learned, and then has nothing to release.
+/// librdkafka ignores partitions of a topic whose name it never learned, and then has nothing to
+/// release.
 #[test]
 fn deleted_partitions_are_released_without_a_report() {
     let mut tester = Tester::new();
@@ -257,7 +258,8 @@ fn deleted_partitions_are_released_without_a_report() {
     assert!(given.is_settled && target(&given).unwrap().contains(&at(later, 0)), "{given:?}");
 }
 
-/// The metadata of a new coordinator may be older than a topic, and targets may be older than a deletion.
+/// The metadata of a new coordinator may be older than a topic, and targets may be older than a
+/// deletion.
 #[test]
 fn partition_without_a_topic_has_one_owner() {
     for is_deleted in [false, true] {
@@ -623,8 +625,8 @@ fn load_restarts_sessions_without_a_rebalance() {
     assert!(!before.iter().any(|record| matches!(record, Record::Offset(..))));
 }
 
-/// An incomplete round may leave a member without its epoch. It must be removed, because its partitions go to another
-/// member.
+/// An incomplete round may leave a member without its epoch. It must be removed, because its
+/// partitions go to another member.
 #[test]
 fn incomplete_member_is_removed_by_the_load() {
     let mut tester = Tester::new();

@@ -23,12 +23,12 @@ const STEP_MS: u64 = 100;
 /// The duration of the faults.
 const WILD_MS: u64 = 25_000;
 
-/// The time after the last fault by which the last member is fenced. A message may arrive 8 s late, and bring a member back for
-/// one session.
+/// The time after the last fault by which the last member is fenced. A message may arrive 8 s late,
+/// and bring a member back for one session.
 const FENCED_MS: u64 = 9_000 + SESSION_MS as u64;
 
-/// The time after the last fault by which every partition must be read again: a session and a drain timeout, and some
-/// heartbeats.
+/// The time after the last fault by which every partition must be read again: a session and a drain
+/// timeout, and some heartbeats.
 const CALM_MS: u64 = SESSION_MS as u64 + DRAIN_MS as u64 + 12_000;
 
 thalweg_harness::totals! {
@@ -153,7 +153,8 @@ impl<'a> Sim<'a> {
         demand(same, || "the groups differ from their records".to_owned())
     }
 
-    /// Sends a request. Commits of one member remain in order, even if duplicated, because they use one connection.
+    /// Sends a request. Commits of one member remain in order, even if duplicated, because they use
+    /// one connection.
     fn send(&mut self, ask: PendingRequest) {
         let bad = self.is_wild;
         if !matches!(ask.request, Request::Commit(_)) {
@@ -174,7 +175,8 @@ impl<'a> Sim<'a> {
         self.asks.put(arrives, ask);
     }
 
-    /// Processes the requests that have arrived, in one or several rounds, and advances the coordinator's time.
+    /// Processes the requests that have arrived, in one or several rounds, and advances the
+    /// coordinator's time.
     fn coordinate(&mut self) -> Verdict {
         let asks = self.asks.arrived(self.now);
         let pieces = if self.rng.bool() { asks.len().max(1) } else { self.rng.usize(1..4) };
@@ -383,8 +385,8 @@ impl<'a> Sim<'a> {
         self.topics_stale = true;
     }
 
-    /// Checks that every subscribed partition is read, that the assignment is balanced, and that nothing moves any
-    /// more.
+    /// Checks that every subscribed partition is read, that the assignment is balanced, and that
+    /// nothing moves any more.
     fn check_settled(&mut self) -> Verdict {
         let round = with_context(&self.world, self.now, |context| {
             self.state.round(vec![Request::Describe(GROUP.to_owned())], context)
@@ -426,7 +428,8 @@ fn subscription(rng: &mut Rng) -> Subscription {
     match rng.u32(..6) {
         0 => Subscription { names: vec!["t-0".to_owned()], pattern: None },
         1 => Subscription { names: vec!["t-1".to_owned(), "t-2".to_owned()], pattern: None },
-        // Each reload compiles the pattern. With `.`, which matches all of Unicode, that would double the time of a history.
+        // Each reload compiles the pattern. With `.`, which matches all of Unicode, that would
+        // double the time of a history.
         _ => Subscription { names: Vec::new(), pattern: Some("t-[0-9]+".to_owned()) },
     }
 }

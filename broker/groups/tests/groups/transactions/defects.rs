@@ -1,6 +1,8 @@
-//! Every rule of the protocol is needed: without it, a random or a scripted history violates a guarantee.
+//! Every rule of the protocol is needed: without it, a random or a scripted history violates a
+//! guarantee.
 //!
-//! The rules of the state machines are left out by planted defects, and those of the drivers by the model's omissions.
+//! The rules of the state machines are left out by planted defects, and those of the drivers by the
+//! model's omissions.
 
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::{Plant, assert_caught, assert_caught_by_any};

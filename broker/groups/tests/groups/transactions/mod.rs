@@ -1,8 +1,9 @@
 //! Tests of transactions in a shard: random histories, single rules, and planted defects.
 //!
-//! `model` runs the whole protocol under faults. One seed is one history; `SEED=7` repeats it and prints its events, and
-//! `N=100000` runs that many. `defects` shows that the model fails without any one of the protocol's rules. Where a random
-//! history rarely needs a rule, `schedules` scripts the faults that expose it.
+//! `model` runs the whole protocol under faults. One seed is one history; `SEED=7` repeats it and
+//! prints its events, and `N=100000` runs that many. `defects` shows that the model fails without
+//! any one of the protocol's rules. Where a random history rarely needs a rule, `schedules` scripts
+//! the faults that expose it.
 
 use crate::histories;
 

@@ -28,7 +28,8 @@ fn open() -> Tester {
     tester
 }
 
-/// A shard whose first transaction is committed with a new epoch, and confirmed only by partition 0.
+/// A shard whose first transaction is committed with a new epoch, and confirmed only by
+/// partition 0.
 fn ending() -> Tester {
     let mut tester = open();
     assert_eq!(tester.end(FIRST, Commit, RAISE), Ok(producer(1, 1)));

@@ -1,4 +1,5 @@
-//! Scripted histories. Each keeps the guarantees only because of one rule, which `defects` leaves out.
+//! Scripted histories. Each keeps the guarantees only because of one rule, which `defects` leaves
+//! out.
 
 use thalweg_protocol::batch::control::Marker;
 
@@ -10,7 +11,8 @@ use crate::histories::Verdict;
 const FIRST: Place = Place::Partition(0);
 const SECOND: Place = Place::Partition(1);
 
-/// kafkajs gives up a batch that was stored, aborts, and sends its sequence again in the next transaction.
+/// kafkajs gives up a batch that was stored, aborts, and sends its sequence again in the next
+/// transaction.
 pub fn reused_sequence(omission: Option<Omission>) -> Verdict {
     let mut script = Script::new(&[Style::Kafkajs], omission);
     script.run(0, &[Begin, Enlist(FIRST)]);
@@ -35,7 +37,8 @@ pub fn late_offset_commit(omission: Option<Omission>) -> Verdict {
     script.finish()
 }
 
-/// The group's shard gets a marker after the next marker, and then the offsets that the next marker has overtaken.
+/// The group's shard gets a marker after the next marker, and then the offsets that the next marker
+/// has overtaken.
 pub fn late_marker_for_offsets(omission: Option<Omission>) -> Verdict {
     let mut script = Script::new(&[Style::Implicit], omission);
     let steps = [Begin, Write(Offsets, 0), Commit];
@@ -69,7 +72,8 @@ pub fn commit_at_deposed_coordinator(omission: Option<Omission>) -> Verdict {
     script.finish()
 }
 
-/// A deposed coordinator finds a partition in the previous transaction, whose marker is still under way.
+/// A deposed coordinator finds a partition in the previous transaction, whose marker is still under
+/// way.
 pub fn enlist_at_deposed_coordinator(omission: Option<Omission>) -> Verdict {
     let mut script = Script::new(&[Style::Explicit], omission);
     let steps = [Begin, Enlist(FIRST), Write(FIRST, 0)];
@@ -106,7 +110,8 @@ pub fn late_end(omission: Option<Omission>) -> Verdict {
     script.finish()
 }
 
-/// A late enlistment opens the next transaction, so a late commit is not on an older connection than that.
+/// A late enlistment opens the next transaction, so a late commit is not on an older connection
+/// than that.
 pub fn late_enlist_and_end(omission: Option<Omission>) -> Verdict {
     let mut script = Script::new(&[Style::Explicit], omission);
     let steps = [Begin, Enlist(FIRST), Write(FIRST, 0)];

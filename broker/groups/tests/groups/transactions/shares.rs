@@ -1,4 +1,5 @@
-//! The shares of users in groups and transactional ids. Each step also compares the state with a replay.
+//! The shares of users in groups and transactional ids. Each step also compares the state with a
+//! replay.
 
 use std::sync::Arc;
 
@@ -52,7 +53,8 @@ fn ask(tester: &mut Tester, user: &str, request: Request) -> Response {
     tester.ask(if user.is_empty() { request } else { request.sent_by(user) })
 }
 
-/// Uses the names `USER.0`, `USER.1` and so on until one is refused. Returns how many were accepted.
+/// Uses the names `USER.0`, `USER.1` and so on until one is refused. Returns how many were
+/// accepted.
 fn take_all(tester: &mut Tester, user: &str, create: fn(String) -> Request) -> usize {
     let is_accepted = |number: &usize| {
         let Err(code) = ask(tester, user, create(format!("{user}.{number}"))) else { return true };

@@ -1,4 +1,5 @@
-//! Requested compactions, and the state of each compacted log. The compactor's thread shares them with its callers.
+//! Requested compactions, and the state of each compacted log. The compactor's thread shares them
+//! with its callers.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::AtomicU64;
@@ -10,8 +11,8 @@ use thalweg_foundation::MutexExt;
 use thalweg_protocol::TopicPartition;
 use thalweg_storage::CompactionError;
 
-/// Maximum number of times that a requested run is started. A log from which records are deleted again and again would
-/// otherwise interrupt each run and delay all other logs.
+/// Maximum number of times that a requested run is started. A log from which records are deleted
+/// again and again would otherwise interrupt each run and delay all other logs.
 const BEGINNINGS_MAX: u32 = 10;
 
 /// The state of one compacted log.
@@ -90,7 +91,8 @@ impl CompactorHandle {
 }
 
 impl Shared {
-    /// Waits up to `duration` for a stop, with `or_asked` also for a request. Returns false after a stop.
+    /// Waits up to `duration` for a stop, with `or_asked` also for a request. Returns false after a
+    /// stop.
     pub(super) fn wait(&self, duration: Duration, or_asked: bool) -> bool {
         let quiet = |state: &mut State| !(state.stopped || (or_asked && !state.asked.is_empty()));
         let waited = self.changed.wait_timeout_while(self.state.locked(), duration, quiet);

@@ -1,10 +1,12 @@
 //! Lets the appends of one request share a round.
 //!
-//! An idle flusher that woke at the first append would sync that log alone, and the other logs would wait for a second round.
-//! Only the wake-up is deferred: the logs are announced at once, and join any round that begins meanwhile.
+//! An idle flusher that woke at the first append would sync that log alone, and the other logs
+//! would wait for a second round. Only the wake-up is deferred: the logs are announced at once, and
+//! join any round that begins meanwhile.
 //!
-//! A burst may hang on another disk. So a wake-up is deferred only shortly after a round of several logs, or after two
-//! rounds in a row, when the flusher is about to wake by itself. Otherwise the flusher has time for a second round.
+//! A burst may hang on another disk. So a wake-up is deferred only shortly after a round of several
+//! logs, or after two rounds in a row, when the flusher is about to wake by itself. Otherwise the
+//! flusher has time for a second round.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;

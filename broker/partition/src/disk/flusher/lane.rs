@@ -35,7 +35,8 @@ pub(super) struct State {
     /// The partitions that have a log in `commit`.
     pub(super) partitions: BTreeMap<TopicPartition, Arc<dyn SyncTarget>>,
     pub(super) round: Tally,
-    /// Set while the lane's thread sleeps and has not been woken. A wake-up is a system call even if no thread sleeps.
+    /// Set while the lane's thread sleeps and has not been woken. A wake-up is a system call even
+    /// if no thread sleeps.
     pub(super) sleeps_until: Option<Duration>,
     pub(super) stopping: bool,
 }
@@ -50,7 +51,8 @@ pub(super) struct Tally {
     began: Monotonic,
     /// The time when the last log of the round was synced; at first, when the round began.
     moved: Monotonic,
-    /// The end and the duration of the first sync of each recent round. The duration of a whole round would depend on its size.
+    /// The end and the duration of the first sync of each recent round. The duration of a whole
+    /// round would depend on its size.
     recent: VecDeque<(Monotonic, Duration)>,
 }
 
@@ -112,7 +114,8 @@ impl Lane {
 }
 
 impl State {
-    /// Begins a round with the logs that are due, or with all of them when the flusher stops. Empty while a round runs.
+    /// Begins a round with the logs that are due, or with all of them when the flusher stops. Empty
+    /// while a round runs.
     pub(super) fn begin(&mut self, now: Monotonic) -> Vec<Arc<dyn SyncTarget>> {
         let round =
             if self.stopping { self.commit.begin_all() } else { self.commit.begin(now.get()) };
@@ -140,8 +143,8 @@ impl State {
 }
 
 impl Tally {
-    /// Counts a synced log. The size of a round is recorded before the result of its first log is published, and its duration
-    /// before that of its last log.
+    /// Counts a synced log. The size of a round is recorded before the result of its first log is
+    /// published, and its duration before that of its last log.
     pub(super) fn done(&mut self, metrics: &SyncMetrics, clock: &dyn Clock) {
         self.done += 1;
         self.moved = clock.now();

@@ -95,7 +95,8 @@ impl SteppedFlusher {
         WrittenSync { due, ended }
     }
 
-    /// Does the journal's background work that is due. Without this call the directory gets no journal.
+    /// Does the journal's background work that is due. Without this call the directory gets no
+    /// journal.
     pub fn maintain_journal(&mut self) {
         if !self.schedule.run_due(&self.dir, self.shared.clock.now(), 1) {
             self.shared.write_back_failed();

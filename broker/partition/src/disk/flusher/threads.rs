@@ -1,5 +1,6 @@
-//! The flusher's threads, one for each lane and one for the write-back. A round that syncs many logs in place uses a few more
-//! threads, since the file system merges commits that arrive together.
+//! The flusher's threads, one for each lane and one for the write-back. A round that syncs many
+//! logs in place uses a few more threads, since the file system merges commits that arrive
+//! together.
 
 use std::io;
 use std::sync::Arc;
@@ -29,8 +30,9 @@ pub struct Worker {
 }
 
 impl Flusher {
-    /// Starts the threads for `dir`. A round with many logs uses up to `threads_max` threads. A panic is reported to `tasks`
-    /// and takes the directory offline, because no log in it would be synced again.
+    /// Starts the threads for `dir`. A round with many logs uses up to `threads_max` threads. A
+    /// panic is reported to `tasks` and takes the directory offline, because no log in it would be
+    /// synced again.
     pub fn start(
         dir: &Arc<LogDir>,
         threads_max: usize,
@@ -73,7 +75,8 @@ fn run_lane(shared: &Shared, lane: &Lane, dir: &LogDir, threads_max: usize) {
         let in_place = shared.sync_small_tails(lane, dir, &round, finish);
         let threads = (in_place.len() / LOGS_PER_THREAD_MIN).clamp(1, threads_max);
         parallel_for_each(&in_place, threads, |partition| {
-            // These threads need the guard, too, so that a sync that ends after a panic is not acknowledged.
+            // These threads need the guard, too, so that a sync that ends after a panic is not
+            // acknowledged.
             let _watch = OfflineOnPanic { dir, shared };
             finish(*partition, sync_one(*partition));
         });

@@ -1,4 +1,5 @@
-//! The background work of the journal: creates and frees its files, and syncs its logs in place at the pace that it asks for.
+//! The background work of the journal: creates and frees its files, and syncs its logs in place at
+//! the pace that it asks for.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
@@ -74,7 +75,8 @@ pub(super) struct WriteBackSchedule {
 }
 
 impl WriteBackSchedule {
-    /// A journal that cannot grow depends on its checkpoints, so a refused file must not delay them.
+    /// A journal that cannot grow depends on its checkpoints, so a refused file must not delay
+    /// them.
     const fn maintenance_not_before(&mut self, work: JournalWork) -> &mut Monotonic {
         if work.needs_checkpoint {
             &mut self.checkpoint_not_before

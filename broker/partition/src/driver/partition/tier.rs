@@ -1,4 +1,5 @@
-//! The part of a replica in tiered storage: its head, the records that may be uploaded, and those that may leave the disk.
+//! The part of a replica in tiered storage: its head, the records that may be uploaded, and those
+//! that may leave the disk.
 //!
 //! Never uses the store. The head comes from the image, on leaders and on followers.
 
@@ -35,8 +36,9 @@ pub struct RemoteRead {
 }
 
 impl Partition {
-    /// Turns to the store after `read` has failed on the disk with `error`. Only the head decides that an offset is out of
-    /// range. It is read after the failure, so it has all records that local retention has deleted.
+    /// Turns to the store after `read` has failed on the disk with `error`. Only the head decides
+    /// that an offset is out of range. It is read after the failure, so it has all records that
+    /// local retention has deleted.
     pub(crate) fn remote_read(
         &self,
         read: BlockRead,
@@ -55,7 +57,8 @@ impl Partition {
             return Err(self.out_of_range(offset));
         }
         if is_deleted && offset >= head.remote_end {
-            // The disk has lost these records before their upload. A lost range will take their place in the store.
+            // The disk has lost these records before their upload. A lost range will take their
+            // place in the store.
             let (path, next_good) = (self.reader.folder().to_owned(), local_next);
             return Err(self.read_failed(ReadError::Corrupt {
                 path,
@@ -67,7 +70,8 @@ impl Partition {
         Ok(RemoteRead { partition: self.at(), head, leader_epoch, read, local_next })
     }
 
-    /// The error for a read that has failed in the store. A reader that skips a damaged object continues on the disk.
+    /// The error for a read that has failed in the store. A reader that skips a damaged object
+    /// continues on the disk.
     pub fn remote_failed(&self, read: &RemoteRead, mut error: ReadError) -> PartitionError {
         if let ReadError::Corrupt { next_good, .. } = &mut error {
             *next_good = read.local_next.min(*next_good);
@@ -80,7 +84,8 @@ impl Partition {
         *self.head.locked()
     }
 
-    /// Sets the head of an image. Call it before [`lead`](Self::lead) gets the epoch of the same image.
+    /// Sets the head of an image. Call it before [`lead`](Self::lead) gets the epoch of the same
+    /// image.
     pub fn set_head(&self, head: Option<Head>) {
         *self.head.locked() = head;
         let start = head.map_or(Offset::NONE, |head| head.log_start).get();
@@ -89,12 +94,14 @@ impl Partition {
         }
     }
 
-    /// Sets the pending markers of the head. Call it with [`set_head`](Self::set_head) before [`lead`](Self::lead).
+    /// Sets the pending markers of the head. Call it with [`set_head`](Self::set_head) before
+    /// [`lead`](Self::lead).
     pub fn set_pending_markers(&self, markers: &[PendingMarker]) {
         *self.pending_markers.locked() = markers.to_vec();
     }
 
-    /// Gives the log of a new leader the outcomes that the store shows. After an error the replica must not lead.
+    /// Gives the log of a new leader the outcomes that the store shows. After an error the replica
+    /// must not lead.
     pub(crate) fn end_stored_transactions(
         &self,
         head: &Head,
@@ -117,7 +124,8 @@ impl Partition {
         if start == Offset::NONE { self.reader.local_start() } else { start }
     }
 
-    /// The records below it are synced, committed and decided, so no object that has them is ever contradicted.
+    /// The records below it are synced, committed and decided, so no object that has them is ever
+    /// contradicted.
     pub fn uploadable_end(&self) -> Offset {
         let mut committed_end = self.high_watermark();
         let mut decided_end = self.reader.last_stable_offset(committed_end);
@@ -156,8 +164,8 @@ impl Partition {
         }
     }
 
-    /// Refuses to delete the local records below `before` until the head has that log start. Otherwise the next leader would
-    /// offer records that are gone. Call it under the `log` lock.
+    /// Refuses to delete the local records below `before` until the head has that log start.
+    /// Otherwise the next leader would offer records that are gone. Call it under the `log` lock.
     pub(super) fn check_start_is_committed(
         &self,
         before: Offset,

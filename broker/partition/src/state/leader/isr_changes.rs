@@ -9,19 +9,22 @@
 //!     out, < 2 s behind    : likewise, if it has come no nearer for 5 s
 //! ```
 //!
-//! In a `replicated` topic, too, a new member has old records on its disk. Otherwise the last member could lose power, and with
-//! it records that former members have on their disks. The leader notes the high watermark when a follower is at most 10 s
-//! behind, and the follower has to sync the records below it. If it also had to sync what is committed meanwhile, it would
-//! never join under constant load.
+//! In a `replicated` topic, too, a new member has old records on its disk. Otherwise the last
+//! member could lose power, and with it records that former members have on their disks. The leader
+//! notes the high watermark when a follower is at most 10 s behind, and the follower has to sync
+//! the records below it. If it also had to sync what is committed meanwhile, it would never join
+//! under constant load.
 //!
-//! When the topic has changed from `replicated` to `synced`, or the cluster was recovered, the leader proposes the current ISR
-//! once all members have synced the records that were committed before.
+//! When the topic has changed from `replicated` to `synced`, or the cluster was recovered, the
+//! leader proposes the current ISR once all members have synced the records that were committed
+//! before.
 //!
 //! There is one proposal at a time. It is repeated until an image ends it.
 //!
-//! Enough members are `min.insync.replicas`. With fewer members no write can commit, so removing a lagging one would gain
-//! nothing: writes wait for it instead. While the controller is down, a proposal stays open, and one with too few members
-//! would block all writes even after the follower has caught up.
+//! Enough members are `min.insync.replicas`. With fewer members no write can commit, so removing a
+//! lagging one would gain nothing: writes wait for it instead. While the controller is down, a
+//! proposal stays open, and one with too few members would block all writes even after the follower
+//! has caught up.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -37,11 +40,12 @@ use crate::state::high_watermark::Durability;
 use crate::state::isr::{Ended, IsrProposal, Member, RemovalReason};
 use crate::state::leadership::Leadership;
 
-/// The high watermark is held for a follower that is at most this far behind, and at most for this time.
+/// The high watermark is held for a follower that is at most this far behind, and at most for this
+/// time.
 const HOLD_MAX: Duration = Duration::from_millis(500);
 
-/// Replaces [`HOLD_MAX`] for a follower that gets no nearer. Under constant load, a distant follower
-/// stays up to two round trips and their transfers behind.
+/// Replaces [`HOLD_MAX`] for a follower that gets no nearer. Under constant load, a distant
+/// follower stays up to two round trips and their transfers behind.
 const LONG_HOLD_MAX: Duration = Duration::from_secs(2);
 
 /// The time for which a follower must have come no nearer before it gets a long hold.
@@ -57,8 +61,8 @@ const HOLD_PAUSE: Duration = Duration::from_secs(10);
 const REPEAT: Duration = Duration::from_secs(1);
 
 impl Leader {
-    /// Proposes the changes that are due. Must run before the high watermark advances, because new members need all committed
-    /// records.
+    /// Proposes the changes that are due. Must run before the high watermark advances, because new
+    /// members need all committed records.
     pub(super) fn change_isr(&mut self, now: Monotonic, effects: &mut Vec<Effect>) {
         self.end_watermark_hold(now);
         self.note_ends_to_sync(now);
@@ -105,8 +109,8 @@ impl Leader {
         }
     }
 
-    /// The replicas to remove while `joining` others join. If not all lagging members can leave, those go first that
-    /// were caught up the longest time ago.
+    /// The replicas to remove while `joining` others join. If not all lagging members can leave,
+    /// those go first that were caught up the longest time ago.
     fn removals(&self, joining: usize, now: Monotonic) -> Vec<(BrokerId, RemovalReason)> {
         let due = move |reason: RemovalReason| {
             self.followers.iter().filter(move |it| self.removal(it, now) == Some(reason))
@@ -138,8 +142,8 @@ impl Leader {
         lags.then_some(RemovalReason::Lag)
     }
 
-    /// The end that a follower must reach to join: it then has all committed records, and all records that existed when the
-    /// epoch began.
+    /// The end that a follower must reach to join: it then has all committed records, and all
+    /// records that existed when the epoch began.
     fn joining_end(&self) -> Offset {
         if planted(Defect::JoinBelowEpochStart) {
             return self.high_watermark;
@@ -147,7 +151,8 @@ impl Leader {
         self.high_watermark.max(self.epoch_start)
     }
 
-    /// Whether the controller waits for the members to sync their logs, and they have synced all committed records.
+    /// Whether the controller waits for the members to sync their logs, and they have synced all
+    /// committed records.
     fn has_awaited_sync(&self) -> bool {
         self.isr.awaits_sync()
             && self.durability == Durability::Synced

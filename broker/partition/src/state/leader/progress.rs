@@ -6,8 +6,8 @@
 //!                                     it reaches 55 at 1.3 s: it was caught up at 1.2 s
 //! ```
 //!
-//! Under constant load even a fast follower never reaches the leader's current end. So it is compared with an end that was
-//! noted earlier.
+//! Under constant load even a fast follower never reaches the leader's current end. So it is
+//! compared with an end that was noted earlier.
 
 use std::time::Duration;
 
@@ -27,7 +27,8 @@ const REJECTED_PAUSE_MAX: Duration = Duration::from_mins(5);
 /// A time later than all others.
 const NEVER: Monotonic = Monotonic::new(Duration::MAX);
 
-/// The progress of a follower, from a fetch whose history matched: up to its end it has the same records as the leader.
+/// The progress of a follower, from a fetch whose history matched: up to its end it has the same
+/// records as the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
     pub follower: Follower,
@@ -48,8 +49,8 @@ pub struct FollowerStatus {
     pub log_end: Option<Offset>,
     /// The time since it was last caught up.
     pub lag: Duration,
-    /// Whether it has been behind for longer than `replica_lag_ms_max`. It can still be in the ISR, if too few members
-    /// would stay without it: then writes wait for it.
+    /// Whether it has been behind for longer than `replica_lag_ms_max`. It can still be in the ISR,
+    /// if too few members would stay without it: then writes wait for it.
     pub is_lagging: bool,
 }
 
@@ -66,14 +67,16 @@ pub(super) struct FollowerProgress {
     pub(super) broker: BrokerId,
     /// Its broker epoch; -1 until it fetches.
     pub(super) broker_epoch: BrokerEpoch,
-    /// `None` until a fetch of this epoch has shown no divergence. Until then its records do not count.
+    /// `None` until a fetch of this epoch has shown no divergence. Until then its records do not
+    /// count.
     ends: Option<Ends>,
     log_start: Offset,
     /// When it was last known to be copying, or when this leader started to wait for it.
     copied: Monotonic,
     /// Whether it has not fetched for so long that tombstones are no longer kept for it.
     is_away: bool,
-    /// Whether `is_away` was true before its last fetch, or that fetch was the first one in this epoch.
+    /// Whether `is_away` was true before its last fetch, or that fetch was the first one in this
+    /// epoch.
     has_returned: bool,
     /// When its last sync ended, and the time since the previous one.
     last_sync: (Monotonic, Duration),
@@ -83,7 +86,8 @@ pub(super) struct FollowerProgress {
     noted: (Offset, Monotonic),
     /// Whether it may lack committed records, so that it must not be elected.
     pub(super) lacks_records: bool,
-    /// While it is about to join the ISR, the end of the records that were committed before, which it has to sync.
+    /// While it is about to join the ISR, the end of the records that were committed before, which
+    /// it has to sync.
     pub(super) to_sync: Option<Offset>,
     /// While it is about to join the ISR, its lag when it last came clearly nearer.
     pub(super) nearest_lag: Duration,
@@ -129,7 +133,8 @@ impl FollowerProgress {
         self.broker == follower.broker && is_same_start
     }
 
-    /// Applies a fetch whose history matched. Returns true for the first one of this epoch or of this incarnation.
+    /// Applies a fetch whose history matched. Returns true for the first one of this epoch or of
+    /// this incarnation.
     pub(super) fn fetched(&mut self, progress: &Progress) -> bool {
         let Progress { follower: Follower { epoch, .. }, log_start, ends, now, .. } = *progress;
         let is_first = self.ends.is_none() || self.broker_epoch != epoch;
@@ -147,8 +152,9 @@ impl FollowerProgress {
         is_first
     }
 
-    /// The controller has rejected a change for this replica. While nothing is appended, a follower whose broker is down
-    /// looks in sync, so the pause doubles with each rejection until it fetches again.
+    /// The controller has rejected a change for this replica. While nothing is appended, a follower
+    /// whose broker is down looks in sync, so the pause doubles with each rejection until it
+    /// fetches again.
     pub(super) fn rejected(&mut self, is_member: bool, now: Monotonic) {
         let pause = if is_member { REJECTED_PAUSE } else { self.rejected_pause };
         self.propose_from = now.plus(pause);
@@ -186,8 +192,8 @@ impl FollowerProgress {
         self.has_returned
     }
 
-    /// It has synced more of the records that it had fetched. Records above the end of its last fetch may belong to another
-    /// leader's history, and do not count.
+    /// It has synced more of the records that it had fetched. Records above the end of its last
+    /// fetch may belong to another leader's history, and do not count.
     pub(super) fn synced(&mut self, synced_end: Offset, now: Monotonic) {
         self.note_sync(synced_end, now);
         if planted(Defect::CountBeforeComparison) {
@@ -204,13 +210,15 @@ impl FollowerProgress {
         }
     }
 
-    /// Whether a sync has just ended, and the next one will include the records below `end` within `time`.
+    /// Whether a sync has just ended, and the next one will include the records below `end` within
+    /// `time`.
     pub(super) fn syncs_soon(&self, end: Offset, time: Duration, now: Monotonic) -> bool {
         let (ended, took) = self.last_sync;
         ended == now && took < time && self.counted(Durability::Replicated) >= end
     }
 
-    /// It is about to drop its records, or has other bytes than the leader, so its progress does not count.
+    /// It is about to drop its records, or has other bytes than the leader, so its progress does
+    /// not count.
     pub(super) fn forget(&mut self) {
         self.ends = None;
         self.lacks_records = true;

@@ -198,8 +198,8 @@ fn lagging_follower_counts_until_an_image_removes_it() {
     check(&mut replica, &[lead_at(&shrunk, ends(5, 5), 0, 11_200)], &effects);
 }
 
-/// While the controller is down, a proposal stays open. One without the follower would block all writes even after the
-/// follower has caught up.
+/// While the controller is down, a proposal stays open. One without the follower would block all
+/// writes even after the follower has caught up.
 #[test]
 fn lagging_follower_stays_if_too_few_members_would_be_left() {
     let mut replica = replica(Durability::Synced);

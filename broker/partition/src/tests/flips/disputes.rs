@@ -1,4 +1,5 @@
-//! A disputed epoch or a skipped batch while no repair has ended: nobody halts, and no producer ends.
+//! A disputed epoch or a skipped batch while no repair has ended: nobody halts, and no producer
+//! ends.
 
 use std::sync::Arc;
 
@@ -30,7 +31,8 @@ fn committed_pair() -> (Node, Node) {
     (leader, follower)
 }
 
-/// Syncs the log, and flips bit 1 of a byte in the batch with this index. All batches have the same size.
+/// Syncs the log, and flips bit 1 of a byte in the batch with this index. All batches have the same
+/// size.
 fn flip(node: &Node, batch: usize, byte: usize) {
     let reader = node.partition.reader();
     reader.sync().unwrap();
@@ -87,7 +89,8 @@ fn undecided_follower_is_copied_again() {
     assert!(follower.log_end() == 2 && !follower.partition.is_damaged());
 }
 
-/// No replica repairs deleted records, so the follower would never learn the sequence of the skipped batch.
+/// No replica repairs deleted records, so the follower would never learn the sequence of the
+/// skipped batch.
 #[test]
 fn follower_is_copied_again_if_a_skipped_batch_is_deleted() {
     let (leader, follower) = committed_pair();
@@ -148,7 +151,8 @@ fn late_repair_holds_back_only_the_affected_producer() {
     assert_eq!(leader.append(2).unwrap().base_offset, Some(Offset::new(3)));
 }
 
-/// No replica repairs deleted records, so the leader would never learn the sequence of the skipped batch.
+/// No replica repairs deleted records, so the leader would never learn the sequence of the skipped
+/// batch.
 #[test]
 fn retention_waits_for_the_repair_as_long_as_writes_do() {
     for is_late in [false, true] {

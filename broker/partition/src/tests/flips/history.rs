@@ -6,8 +6,8 @@
 //! which begins before the last snapshot. Epochs 2 and 6 have one batch each, so that no neighbour
 //! confirms them.
 //!
-//! In the sibling partitions each transaction ends the other way. Partition 1 has batches of the same
-//! sizes, and partition 2 has larger batches and later epochs.
+//! In the sibling partitions each transaction ends the other way. Partition 1 has batches of the
+//! same sizes, and partition 2 has larger batches and later epochs.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -6,7 +6,8 @@ const fn at(micros: u64) -> Monotonic {
     Monotonic::new(Duration::from_micros(micros))
 }
 
-/// Sends a request every `gap_micros` for two seconds, whatever the responses. Returns the rounds of the second second.
+/// Sends a request every `gap_micros` for two seconds, whatever the responses. Returns the rounds
+/// of the second second.
 fn open_loop(
     pace: &mut Pace,
     from_seconds: u64,

@@ -1,4 +1,5 @@
-//! Shows settings of topics, groups and this broker, and changes topics, groups, defaults and throttles.
+//! Shows settings of topics, groups and this broker, and changes topics, groups, defaults and
+//! throttles.
 //!
 //! `DescribeConfigs` reports exactly the settings that were set, as they were written; Kafka
 //! reports a normal form, such as `true` for `TRUE`. Only values with Thalweg's units, such as
@@ -69,7 +70,8 @@ impl Translate for DescribeConfigsRequest {
 /// The optional parts of a response.
 struct Details {
     has_synonyms: bool,
-    /// `None` if no documentation is wanted, or no more fits. It is the same for every topic, so a client can do without it.
+    /// `None` if no documentation is wanted, or no more fits. It is the same for every topic, so a
+    /// client can do without it.
     doc_bytes_left: Option<usize>,
 }
 
@@ -187,7 +189,8 @@ fn change(
         TOPIC => configs.collect::<Result<Vec<_>, _>>().and_then(|mut configs| {
             check_name(name)?;
             check_distinct(configs.iter().map(|(name, _)| name))?;
-            // Mirroring tools delete every setting that their source does not set, including those of other releases.
+            // Mirroring tools delete every setting that their source does not set, including those
+            // of other releases.
             configs
                 .retain(|(key, change)| change.text().is_some() || TopicOverrides::is_known(key));
             let name = name.clone();

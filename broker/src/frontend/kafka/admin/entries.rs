@@ -1,4 +1,5 @@
-//! The entries of a request that may be invalid one by one. Its response has a result for each, in the same order.
+//! The entries of a request that may be invalid one by one. Its response has a result for each, in
+//! the same order.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -31,8 +32,8 @@ impl<K> Entries<K> {
         (Self(keys), valid)
     }
 
-    /// Like [`split`](Self::split), but a key that occurs several times gets one entry, which is refused. Otherwise clients that
-    /// look up results by key would see only one of the results.
+    /// Like [`split`](Self::split), but a key that occurs several times gets one entry, which is
+    /// refused. Otherwise clients that look up results by key would see only one of the results.
     pub(super) fn split_distinct<T>(
         entries: impl Iterator<Item = (K, Result<T, Failure>)>,
     ) -> (Self, Vec<T>)
@@ -54,7 +55,8 @@ impl<K> Entries<K> {
         }))
     }
 
-    /// Adds the results of the valid entries. If the request failed as a whole, each of them has that error.
+    /// Adds the results of the valid entries. If the request failed as a whole, each of them has
+    /// that error.
     pub(super) fn join<T>(
         self,
         results: Result<impl IntoIterator<Item = Result<T, Failure>>, Failure>,

@@ -1,4 +1,5 @@
-//! Topics, settings, log directories, access control and the operation of the cluster, for Kafka's admin clients and tools.
+//! Topics, settings, log directories, access control and the operation of the cluster, for Kafka's
+//! admin clients and tools.
 
 mod access;
 mod configs;

@@ -1,4 +1,5 @@
-//! Shows settings under Kafka's names: those of topics with their sources, and those of this broker.
+//! Shows settings under Kafka's names: those of topics with their sources, and those of this
+//! broker.
 
 use thalweg_protocol::kafka::describe_configs::{ConfigSynonym, DescribedConfig};
 
@@ -216,7 +217,8 @@ fn throttle(name: &str, sources: &[(i8, Configs)]) -> Option<DescribedConfig> {
     })
 }
 
-/// The settings of a group: the session timeout of consumers, which is that of this broker, and its `own` settings.
+/// The settings of a group: the session timeout of consumers, which is that of this broker, and its
+/// `own` settings.
 pub(super) fn of_group(config: &BrokerConfig, own: Vec<DescribedSetting>) -> Vec<DescribedConfig> {
     let timeout = config.groups.consumer_session_timeout_ms;
     let is_default = timeout == BrokerConfig::default().groups.consumer_session_timeout_ms;

@@ -1,7 +1,7 @@
 //! The codes in responses of transaction coordinators, and in those to offsets of transactions.
 //!
-//! No failure becomes `REQUEST_TIMED_OUT` here. After an `EndTxn` with that code, sarama, aiokafka and Java 3.0 stop, and
-//! librdkafka asks for an abort although the commit may have succeeded.
+//! No failure becomes `REQUEST_TIMED_OUT` here. After an `EndTxn` with that code, sarama, aiokafka
+//! and Java 3.0 stop, and librdkafka asks for an abort although the commit may have succeeded.
 //!
 //! | situation | Produce | `TxnOffsetCommit` | `InitProducerId` | `AddPartitionsToTxn`, `AddOffsetsToTxn`, `EndTxn` |
 //! |---|---|---|---|---|

@@ -72,8 +72,8 @@ fn describe(
     let not_classic =
         || Failure::new(ErrorCode::GroupKind, format!("group {group_id:?} is not a classic group"));
     let group = match group {
-        // Clients describe the groups of the newer protocol with another request. Older tools do not know it, but may reset
-        // the offsets of empty groups.
+        // Clients describe the groups of the newer protocol with another request. Older tools do
+        // not know it, but may reset the offsets of empty groups.
         Ok(group)
             if group.kind == GroupKind::Share
                 || group.kind == GroupKind::Consumer && group.state != GroupState::Empty =>
@@ -139,7 +139,8 @@ impl Translate for ConsumerGroupDescribeRequest {
     }
 }
 
-/// Whether the broker assigns the partitions. To Kafka, a group that never had members is a classic one.
+/// Whether the broker assigns the partitions. To Kafka, a group that never had members is a classic
+/// one.
 fn is_consumer_group(kind: GroupKind, epoch: GroupEpoch) -> bool {
     kind == GroupKind::Consumer && epoch > GroupEpoch::new(0)
 }

@@ -1,7 +1,8 @@
-//! Heartbeats of consumers with the newer protocol (KIP-848), in which the broker assigns the partitions.
+//! Heartbeats of consumers with the newer protocol (KIP-848), in which the broker assigns the
+//! partitions.
 //!
-//! They are heartbeats of Thalweg's own protocol under other names: the rebalance timeout is the drain timeout, and the assignor
-//! `uniform` is `sticky`.
+//! They are heartbeats of Thalweg's own protocol under other names: the rebalance timeout is the
+//! drain timeout, and the assignor `uniform` is `sticky`.
 
 use thalweg_protocol::kafka::consumer_group_heartbeat::{
     Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
@@ -84,7 +85,8 @@ impl Translate for ConsumerGroupHeartbeatRequest {
     }
 }
 
-/// Omits names that no topic can have. Consumers may subscribe to them, as to other topics that do not exist.
+/// Omits names that no topic can have. Consumers may subscribe to them, as to other topics that do
+/// not exist.
 pub(in crate::frontend::kafka) fn valid_names(mut names: Vec<String>) -> Vec<String> {
     names.retain(|name| TopicName::new(name).is_ok());
     names

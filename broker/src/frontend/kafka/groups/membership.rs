@@ -128,7 +128,8 @@ impl Translate for HeartbeatRequest {
         };
         context.begin(heartbeat, |result| match result {
             Ok(()) => Reply::plain(HeartbeatResponse::default()),
-            // Clients expect no error while the group loads, and some stop consuming if they get one.
+            // Clients expect no error while the group loads, and some stop consuming if they get
+            // one.
             Err(failure) if failure.code == ErrorCode::CoordinatorLoading => {
                 Reply::new(vec![failure.code], HeartbeatResponse::default())
             }

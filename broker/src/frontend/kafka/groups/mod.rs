@@ -1,4 +1,5 @@
-//! Groups: membership with the classic and the newer protocol, committed offsets, and their administration.
+//! Groups: membership with the classic and the newer protocol, committed offsets, and their
+//! administration.
 //!
 //! Differences from Kafka:
 //!

@@ -73,8 +73,8 @@ pub(in crate::frontend::kafka) fn commit_of(
     epoch: MemberEpoch,
     items: Vec<CommitItem>,
 ) -> Commit {
-    // Consumers with the newer protocol always have an id, and send it even if they are no members: they assign partitions to
-    // themselves.
+    // Consumers with the newer protocol always have an id, and send it even if they are no members:
+    // they assign partitions to themselves.
     let is_member = epoch >= MemberEpoch::JOIN;
     Commit {
         group,
@@ -168,7 +168,8 @@ impl AskedGroup {
     }
 }
 
-/// An unknown name has no offset, which is no error. An unknown id is one: the client has to look for the new id.
+/// An unknown name has no offset, which is no error. An unknown id is one: the client has to look
+/// for the new id.
 fn refuse_unknown_ids(
     view: &View,
     version: i16,

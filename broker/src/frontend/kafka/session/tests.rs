@@ -23,8 +23,8 @@ fn wanted(request: &FetchRequest) -> Vec<i32> {
     all.map(|partition| partition.partition.get()).collect()
 }
 
-/// Sends a request to the session. Its response has records of those partitions in `with_records`. Returns which
-/// partitions were read, and which are in the response.
+/// Sends a request to the session. Its response has records of those partitions in `with_records`.
+/// Returns which partitions were read, and which are in the response.
 fn exchange(
     session: &mut FetchSession,
     mut request: FetchRequest,

@@ -1,4 +1,5 @@
-//! `ShareFetch` and `ShareAcknowledge`. Both continue the member's session, and become one call that acknowledges and acquires.
+//! `ShareFetch` and `ShareAcknowledge`. Both continue the member's session, and become one call
+//! that acknowledges and acquires.
 //!
 //! A fetch gets error 29 for a topic that it would add to the queue, if that is the queue's
 //! dead-letter topic, or if letters copy records and the user may not write them. A partition whose
@@ -38,7 +39,8 @@ struct Asked {
     epoch: i32,
     renews: bool,
     topics: Vec<ShareTopic>,
-    /// Only for `ShareFetch`: the partitions that leave the session, and the fetch without its partitions.
+    /// Only for `ShareFetch`: the partitions that leave the session, and the fetch without its
+    /// partitions.
     fetch: Option<(Vec<TopicPartition>, Fetch)>,
 }
 
@@ -132,7 +134,8 @@ impl Asked {
         context.begin(call, move |result| {
             let mut received = match result {
                 Ok(received) => received,
-                // Clients would give up their session, or throw. They fetch again after an empty response.
+                // Clients would give up their session, or throw. They fetch again after an empty
+                // response.
                 Err(failure) if failure.code.is_retriable() => {
                     let unconfirmed = Failure::new(ErrorCode::OutcomeUnknown, failure.message);
                     let acknowledged =
@@ -158,7 +161,8 @@ impl Asked {
         })
     }
 
-    /// Continues the session. The call names all partitions of the session, so that its rule checks them each time.
+    /// Continues the session. The call names all partitions of the session, so that its rule checks
+    /// them each time.
     fn begin<R>(
         self,
         context: &RequestContext<'_, R>,
@@ -244,7 +248,8 @@ fn ranges(batches: Vec<AcknowledgementBatch>, renews: bool) -> Result<Vec<Offset
     batches.into_iter().map(range).collect()
 }
 
-/// The partitions of a response: those that the request has named, and those with records or an error.
+/// The partitions of a response: those that the request has named, and those with records or an
+/// error.
 #[derive(Default)]
 struct Entries {
     partitions: BTreeMap<TopicPartition, ShareFetchedPartition>,
@@ -296,7 +301,8 @@ impl Entries {
                 }
                 Err(failure) => {
                     let entry = self.failed(at, &failure);
-                    // A client drops the records of a partition with an error, and the error comes again.
+                    // A client drops the records of a partition with an error, and the error comes
+                    // again.
                     if entry.records.is_empty() {
                         entry.error_code = share_partition_error(ApiKey::Fetch, &failure);
                         entry.error_message = Some(failure.message);

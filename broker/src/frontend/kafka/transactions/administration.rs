@@ -108,7 +108,8 @@ struct AskedMarker {
 }
 
 impl Translate for WriteTxnMarkersRequest {
-    /// Aborts only orphans: a marker for a transaction that a coordinator knows could tear that transaction.
+    /// Aborts only orphans: a marker for a transaction that a coordinator knows could tear that
+    /// transaction.
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let has_commit = self.markers.iter().any(|marker| marker.transaction_result);
         let (mut markers, mut suspects) = (Vec::new(), Vec::new());

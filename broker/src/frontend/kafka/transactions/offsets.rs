@@ -40,8 +40,8 @@ impl Translate for TxnOffsetCommitRequest {
         let mut commit =
             commit_of(self.group_id, self.member_id, self.group_instance_id, epoch, items);
         if names_member {
-            // librdkafka sends its member id with generation -1 after the group has gone on without it. The request must not
-            // pass for that of a producer that knows no member.
+            // librdkafka sends its member id with generation -1 after the group has gone on without
+            // it. The request must not pass for that of a producer that knows no member.
             commit.epoch = epoch.max(MemberEpoch::JOIN);
         }
         let request = CommitOffsets {

@@ -99,7 +99,8 @@ impl Translate for EndTxnRequest {
 
 fn end_error(version: i16, commit: bool, failure: &Failure) -> kafka::ErrorCode {
     match known_in(ApiKey::EndTxn, version, kafka_error(ApiKey::EndTxn, failure)) {
-        // After a restart, Flink repeats the commits in its checkpoint. With these codes it would restart forever.
+        // After a restart, Flink repeats the commits in its checkpoint. With these codes it would
+        // restart forever.
         kafka::ErrorCode::INVALID_PRODUCER_ID_MAPPING | kafka::ErrorCode::TRANSACTION_ABORTABLE
             if commit =>
         {

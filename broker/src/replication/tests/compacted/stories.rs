@@ -78,7 +78,8 @@ fn new_replica_learns_the_removed_tombstones() {
     lead(first, 1, 1, &[1]);
     write(first, 0, 7, Some(1));
     copy(third, first, 1);
-    // The third broker does not join the ISR, and is offline while the key is deleted and its tombstone removed.
+    // The third broker does not join the ISR, and is offline while the key is deleted and its
+    // tombstone removed.
     lead(first, 1, 2, &[1]);
     write(first, 1, 7, None);
     write(first, 2, 8, Some(1));
@@ -113,7 +114,8 @@ fn replica_that_copies_starts_over_once() {
     lead(first, 2, 3, &[1]);
     follow(second, first, 2, -1);
     assert!(fetch(second, first, 1) >= copied, "it copies everything again");
-    // The third broker leads although it has only two records. The others do not know which tombstones it removes.
+    // The third broker leads although it has only two records. The others do not know which
+    // tombstones it removes.
     lead(third, 3, 4, &[3]);
     write(third, 2, 9, Some(1));
     follow(second, third, 3, 3);
@@ -122,8 +124,8 @@ fn replica_that_copies_starts_over_once() {
     assert_eq!(values(second), Values::from([(9, 1), (10, 1), (11, 1)]));
 }
 
-/// Regression: a follower that had been suspended continued at its old position, after tombstones that had been removed in
-/// the meantime.
+/// Regression: a follower that had been suspended continued at its old position, after tombstones
+/// that had been removed in the meantime.
 #[test]
 fn silent_replica_is_compared_again_within_its_session() {
     let (mut brokers, clock) = three();
@@ -142,8 +144,8 @@ fn silent_replica_is_compared_again_within_its_session() {
     assert_eq!(values(second), Values::from([(8, 1)]));
 }
 
-/// An unclean election loses the newest value of a key. A follower in whose log the previous value was compacted away must
-/// get it back from the new leader.
+/// An unclean election loses the newest value of a key. A follower in whose log the previous value
+/// was compacted away must get it back from the new leader.
 #[test]
 fn truncated_value_brings_the_one_before_back() {
     let (mut brokers, clock) = three();
@@ -159,7 +161,8 @@ fn truncated_value_brings_the_one_before_back() {
     let (replica, request) = compaction(first);
     assert_eq!(replica.compact(&request, &mut |_| true).unwrap().removed_records, 1);
     copy(third, first, 1);
-    // The second broker becomes leader by an unclean election. Records that only the others have are lost.
+    // The second broker becomes leader by an unclean election. Records that only the others have
+    // are lost.
     lead(second, 2, 3, &[2]);
     follow(third, second, 2, 2);
     (0..10).for_each(|_| _ = fetch(third, second, 1 << 20));

@@ -1,6 +1,7 @@
 //! Sends large calls, and those with large replies, over a second connection to the same broker.
 //!
-//! On a slow link they take longer than any fixed timeout, and heartbeats must not wait behind them.
+//! On a slow link they take longer than any fixed timeout, and heartbeats must not wait behind
+//! them.
 
 use std::time::Duration;
 
@@ -17,7 +18,8 @@ use crate::transport::PeerError;
 /// Calls up to this size share a connection.
 const SHARED_BYTES_MAX: usize = 8 * 1024;
 
-/// The bandwidth of the slowest link. Buffers on the way hide the progress of a request, so its timeout follows from its size.
+/// The bandwidth of the slowest link. Buffers on the way hide the progress of a request, so its
+/// timeout follows from its size.
 const BYTES_PER_SECOND_MIN: usize = 4 * 1024;
 
 /// A large request is given up when the link has had no connection to its receiver for this time.
@@ -46,7 +48,8 @@ impl Link {
             Some(spare) => spare,
             None => self.open_second(connection, &credentials).await?,
         };
-        // A fetch that only waits for news loses nothing, and must turn to the next controller at once.
+        // A fetch that only waits for news loses nothing, and must turn to the next controller at
+        // once.
         let absent_max = if is_fetch { Duration::ZERO } else { ABSENT_MAX };
         let absent = self.until_absent(connection.identity().incarnation, absent_max);
         let answer = second.transfer(&request, Instant::now() + timeout, absent).await?;

@@ -9,7 +9,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::super::socket::FrameSocket;
 use super::*;
 
-/// Lets a broker of `cluster` with the secret `ours` call one of `other` with the secret `theirs`. Both log the reason.
+/// Lets a broker of `cluster` with the secret `ours` call one of `other` with the secret `theirs`.
+/// Both log the reason.
 async fn refused(
     (cluster, ours): (ClusterId, &ClusterSecret),
     (other, theirs): (ClusterId, &ClusterSecret),

@@ -26,7 +26,8 @@ fn optional_tls() -> TlsConnector {
     TlsConnector::read(&BrokerConfig { tls, ..BrokerConfig::default() }, None).unwrap().unwrap()
 }
 
-/// Closes each connection that begins TLS, and responds to the others as a broker with these features.
+/// Closes each connection that begins TLS, and responds to the others as a broker with these
+/// features.
 async fn close_tls(listener: TcpListener, features: Vec<String>) {
     let response = HandshakeResponse {
         cluster: ClusterId::NONE,

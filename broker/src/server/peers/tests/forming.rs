@@ -14,7 +14,8 @@ use crate::server::peers::caller::Caller;
 use crate::server::peers::first_calls::{ADDRESS_MAX, Dialing};
 use crate::server::peers::secret::ClusterSecret;
 
-/// A member's reply under the identity of a blank broker would look like a second cluster, and the caller would not start.
+/// A member's reply under the identity of a blank broker would look like a second cluster, and the
+/// caller would not start.
 #[tokio::test]
 async fn replies_fit_the_identity_that_the_caller_was_told() {
     let none = ClusterSecret::default();

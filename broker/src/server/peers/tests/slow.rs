@@ -17,7 +17,8 @@ use crate::cluster::{EntryId, MetadataPart, MetadataPosition, VoterLink};
 /// The timeout of the calls. Transfers take longer.
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A link carries this many bytes in each direction of each connection, then pauses: 100 KiB in a second.
+/// A link carries this many bytes in each direction of each connection, then pauses: 100 KiB in a
+/// second.
 const CHUNK_BYTES: usize = 2 * 1024;
 const CHUNK_PAUSE: Duration = Duration::from_millis(20);
 

@@ -1,4 +1,5 @@
-//! Messages between voters reach the broker that the metadata names, also when it answers slowly or comes back.
+//! Messages between voters reach the broker that the metadata names, also when it answers slowly or
+//! comes back.
 
 use bytes::Bytes;
 use tokio::net::TcpStream;

@@ -14,7 +14,8 @@ pub(super) struct Content {
     durable: Vec<u8>,
     /// Sectors written since the last sync, with the number of their last write.
     dirty: BTreeMap<usize, u64>,
-    /// Sectors that a failed sync marked clean. Only the live bytes have them, and no later sync writes them.
+    /// Sectors that a failed sync marked clean. Only the live bytes have them, and no later sync
+    /// writes them.
     lost: BTreeSet<usize>,
     writes: u64,
     /// The end of the reserved blocks, independent of the length.
@@ -84,8 +85,8 @@ impl Content {
         Flight { number: self.flights_begun, length: self.live.len(), sectors }
     }
 
-    /// Completes a successful sync. Ignores a sync that ends after one that began later: sectors stay dirty until a
-    /// sync has ended, so the later one included all of them.
+    /// Completes a successful sync. Ignores a sync that ends after one that began later: sectors
+    /// stay dirty until a sync has ended, so the later one included all of them.
     pub(super) fn land(&mut self, flight: &Flight) {
         if flight.number < self.newest_landed {
             return;
@@ -111,7 +112,8 @@ impl Content {
         }
     }
 
-    /// Drops lost sectors from the page cache, so that the process reads the durable bytes. Returns their number.
+    /// Drops lost sectors from the page cache, so that the process reads the durable bytes. Returns
+    /// their number.
     pub(super) fn evict(&mut self, mut chooses: impl FnMut() -> bool) -> u64 {
         let mut evicted = 0;
         for sector in self.lost.iter().copied().filter(|_| chooses()) {
@@ -187,7 +189,8 @@ fn sector_of(bytes: &[u8], sector: usize) -> &[u8] {
     &bytes[start..end]
 }
 
-/// Overwrites `bytes` bytes of `target` with `source`, followed by zeros, up to the end of `target`.
+/// Overwrites `bytes` bytes of `target` with `source`, followed by zeros, up to the end of
+/// `target`.
 fn lay(target: &mut [u8], at: usize, bytes: usize, source: &[u8]) {
     let start = at.min(target.len());
     let end = (at + bytes).min(target.len());

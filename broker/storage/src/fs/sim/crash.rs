@@ -58,8 +58,8 @@ impl Crash {
     }
 }
 
-/// A probability for the whole crash. With an even chance for each page, crashes that keep all but one of twenty pages
-/// would practically never occur.
+/// A probability for the whole crash. With an even chance for each page, crashes that keep all but
+/// one of twenty pages would practically never occur.
 fn chance(rng: &mut Rng) -> f64 {
     let chances = [0.0, 0.1, 0.5, 0.9, 1.0];
     rng.choice(chances).unwrap_or(0.5)

@@ -19,13 +19,14 @@ pub struct SimDisk {
 }
 
 impl SimDisk {
-    /// An empty disk. The seed decides where failing writes stop and what a kill evicts. Each crash has its own seed.
+    /// An empty disk. The seed decides where failing writes stop and what a kill evicts. Each crash
+    /// has its own seed.
     pub fn new(seed: u64) -> Self {
         Self { state: Arc::new(Mutex::new(State::new(seed))) }
     }
 
-    /// Simulates a power failure and a restart. Unsynced changes survive as `crash` defines. Files, maps and locks from
-    /// before are invalid. Planned faults are removed, counters are kept.
+    /// Simulates a power failure and a restart. Unsynced changes survive as `crash` defines. Files,
+    /// maps and locks from before are invalid. Planned faults are removed, counters are kept.
     pub fn crash(&self, crash: Crash) {
         let mut dice = crash.dice();
         let state = &mut *self.state();
@@ -40,8 +41,8 @@ impl SimDisk {
         state.collect();
     }
 
-    /// Ends the process and keeps the page cache, like `kill -9`. Some pages that a failed sync lost are evicted from
-    /// the cache.
+    /// Ends the process and keeps the page cache, like `kill -9`. Some pages that a failed sync
+    /// lost are evicted from the cache.
     pub fn kill(&self) {
         let state = &mut *self.state();
         state.end_process();
@@ -50,7 +51,8 @@ impl SimDisk {
         for (id, node) in &mut state.nodes {
             if let Node::File { content, .. } = node {
                 let evicted = content.evict(|| state.rng.u8(0..4) == 0);
-                // A removed file returns only with a power failure, so no process can miss its pages.
+                // A removed file returns only with a power failure, so no process can miss its
+                // pages.
                 if named.contains(id) {
                     state.stats.sectors_evicted += evicted;
                 }
@@ -58,8 +60,8 @@ impl SimDisk {
         }
     }
 
-    /// Makes every call fail from the `nth` sync on (1 is the next one), until [`Self::crash`] or [`Self::kill`]. The
-    /// sync itself writes nothing.
+    /// Makes every call fail from the `nth` sync on (1 is the next one), until [`Self::crash`] or
+    /// [`Self::kill`]. The sync itself writes nothing.
     pub fn crash_at_sync(&self, nth: u64) {
         let mut state = self.state();
         state.plan.crash_at_sync = Some(state.syncs + nth);
@@ -71,7 +73,8 @@ impl SimDisk {
         state.plan.crash_at_write = Some(state.writes + nth);
     }
 
-    /// Makes the `nth` sync from now fail. Its data never reaches the disk, although later syncs succeed.
+    /// Makes the `nth` sync from now fail. Its data never reaches the disk, although later syncs
+    /// succeed.
     pub fn fail_sync(&self, nth: u64) {
         let mut state = self.state();
         let number = state.syncs + nth;
@@ -100,19 +103,20 @@ impl SimDisk {
         self.state().plan.failing_removals += 1;
     }
 
-    /// Refuses the next change of a file's length for lack of space. A copy-on-write file system needs space even to shorten a
-    /// file.
+    /// Refuses the next change of a file's length for lack of space. A copy-on-write file system
+    /// needs space even to shorten a file.
     pub fn refuse_length(&self) {
         self.state().plan.refuses_next_length = true;
     }
 
-    /// Makes every call that needs a descriptor fail for lack of descriptors, and succeed when it is repeated.
+    /// Makes every call that needs a descriptor fail for lack of descriptors, and succeed when it
+    /// is repeated.
     pub fn refuse_each_open_once(&self) {
         self.state().plan.refused_opens = Some(BTreeSet::new());
     }
 
-    /// Sets how many more files and folders can be created; `None` for unlimited. Removals free no inode, as if another
-    /// program took it at once.
+    /// Sets how many more files and folders can be created; `None` for unlimited. Removals free no
+    /// inode, as if another program took it at once.
     pub fn set_free_inodes(&self, inodes: Option<u64>) {
         self.state().plan.free_inodes = inodes;
     }
@@ -122,8 +126,8 @@ impl SimDisk {
         self.state().plan.cannot_map = true;
     }
 
-    /// Runs `hook` in each sync, after the data was selected and before it is written. An append in the hook must not
-    /// count as synced by this sync. The hook must not cause endless syncs.
+    /// Runs `hook` in each sync, after the data was selected and before it is written. An append in
+    /// the hook must not count as synced by this sync. The hook must not cause endless syncs.
     pub fn during_sync(&self, hook: impl Fn() + Send + Sync + 'static) {
         self.state().plan.during_sync = Some(Arc::new(hook));
     }
@@ -154,8 +158,8 @@ impl SimDisk {
         self.state().plan.during_cold_read = Some(Arc::new(hook));
     }
 
-    /// Sets whether the disk is cold. On a cold disk, a file becomes resident with its first blocking read, and a new
-    /// map when it is populated.
+    /// Sets whether the disk is cold. On a cold disk, a file becomes resident with its first
+    /// blocking read, and a new map when it is populated.
     pub fn set_cold(&self, is_cold: bool) {
         self.state().is_cold = is_cold;
     }
@@ -171,7 +175,8 @@ impl SimDisk {
         Ok(())
     }
 
-    /// Has reads of these bytes of a file fail with an I/O error, as in a bad sector, until the next crash.
+    /// Has reads of these bytes of a file fail with an I/O error, as in a bad sector, until the
+    /// next crash.
     pub fn make_unreadable(&self, path: &Path, bytes: Range<usize>) -> io::Result<()> {
         let mut state = self.state();
         let node = state.find(path)?;

@@ -253,7 +253,8 @@ impl AsRef<[u8]> for Region {
 }
 
 impl Map for SimMap {
-    /// Returns a copy of the live bytes. Panics after the file's end, where a real map would raise a signal.
+    /// Returns a copy of the live bytes. Panics after the file's end, where a real map would raise
+    /// a signal.
     fn slice(self: Arc<Self>, position: usize, bytes: usize) -> Bytes {
         let copy = self.copy(position, bytes);
         let bytes = copy.expect("a slice lies below the file's end and is taken before a crash");

@@ -60,7 +60,8 @@ impl Folder {
         }
     }
 
-    /// Keeps any subset of the pending changes. A change is kept only with all earlier changes of the same name.
+    /// Keeps any subset of the pending changes. A change is kept only with all earlier changes of
+    /// the same name.
     pub(super) fn crash(&mut self, dice: &mut Dice, stats: &mut SimStats) {
         let all = self.pending.len();
         let mut needed = BTreeSet::new();

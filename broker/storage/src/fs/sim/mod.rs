@@ -1,8 +1,9 @@
-//! A simulated disk: at a power failure it keeps what was synced, and loses, keeps or tears the rest.
+//! A simulated disk: at a power failure it keeps what was synced, and loses, keeps or tears the
+//! rest.
 //!
-//! Owns the live and durable bytes of each file, the live and durable names of each folder, planned faults, and
-//! counters of all events, so that a test can fail if its fault never happened. Never reads a clock or the real disk:
-//! each seed gives exactly one history.
+//! Owns the live and durable bytes of each file, the live and durable names of each folder, planned
+//! faults, and counters of all events, so that a test can fail if its fault never happened. Never
+//! reads a clock or the real disk: each seed gives exactly one history.
 //!
 //! ```text
 //!    write_at ──► live bytes   ████████████████▒▒▒▒▒▒▒▒▒▒    ▒ dirty: written since the last sync
@@ -17,13 +18,13 @@
 //!                                       name, no later one without those before it
 //! ```
 //!
-//! The simulation does *not* assume that writes reach the disk in order, that syncing a file syncs its name, that a new
-//! length arrives together with its bytes, or that syncing one folder syncs another. It assumes that a rename within a
-//! folder is atomic, and that synced data is safe.
+//! The simulation does *not* assume that writes reach the disk in order, that syncing a file syncs
+//! its name, that a new length arrives together with its bytes, or that syncing one folder syncs
+//! another. It assumes that a rename within a folder is atomic, and that synced data is safe.
 //!
-//! A failed sync behaves as on Linux: the error is reported once, the pages count as clean although the disk never got
-//! them, and the next sync succeeds. [`SimDisk::kill`] ends the process and keeps the page cache, like `kill -9`;
-//! [`SimDisk::crash`] is a power failure.
+//! A failed sync behaves as on Linux: the error is reported once, the pages count as clean although
+//! the disk never got them, and the next sync succeeds. [`SimDisk::kill`] ends the process and
+//! keeps the page cache, like `kill -9`; [`SimDisk::crash`] is a power failure.
 
 mod content;
 mod crash;

@@ -143,7 +143,8 @@ impl FileSystem for SimDisk {
         let node = state.find(path)?;
         state.folder(node, path)?;
         let mut folders = vec![node];
-        // Each deletion may survive a crash on its own, so the folder may exist again with half of its files.
+        // Each deletion may survive a crash on its own, so the folder may exist again with half of
+        // its files.
         while let Some(node) = folders.pop() {
             if let Some(Node::Folder(folder)) = state.nodes.get_mut(&node) {
                 folders.extend(folder.live().values());

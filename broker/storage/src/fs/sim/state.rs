@@ -137,7 +137,8 @@ impl State {
         held
     }
 
-    /// The size of all blocks of named or open files. Walks the whole tree, so call it only if there is a capacity.
+    /// The size of all blocks of named or open files. Walks the whole tree, so call it only if
+    /// there is a capacity.
     pub(super) fn used(&self) -> u64 {
         let held = self.named_files();
         let files = self.nodes.iter().filter_map(|(id, node)| match node {

@@ -1,10 +1,12 @@
-//! Counters of events on a simulated disk, so that a test can fail if its planned fault never happened.
+//! Counters of events on a simulated disk, so that a test can fail if its planned fault never
+//! happened.
 
 use std::ops::AddAssign;
 
 macro_rules! counters {
     ($($(#[$doc:meta])* $field:ident,)+) => {
-        /// Counts since the disk was created, including crashes. A page is 512 B or 4 KiB, depending on the crash.
+        /// Counts since the disk was created, including crashes. A page is 512 B or 4 KiB,
+        /// depending on the crash.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub struct SimStats { $($(#[$doc])* pub $field: u64,)+ }
 
@@ -43,7 +45,8 @@ counters! {
     syncs_failed,
     /// Sectors of 512 B that a failed sync marked clean without writing them.
     sectors_lost_by_failed_sync,
-    /// Such sectors that a kill then dropped from the page cache, too, except those of removed files.
+    /// Such sectors that a kill then dropped from the page cache, too, except those of removed
+    /// files.
     sectors_evicted,
     /// Successful writes.
     writes,

@@ -8,9 +8,11 @@ use memmap2::MmapRaw;
 
 use crate::fs::file_system::WholeSync;
 
-/// An operating system. Callers handle [`ErrorKind::Unsupported`] anyway, for old kernels and some file systems of Linux.
+/// An operating system. Callers handle [`ErrorKind::Unsupported`] anyway, for old kernels and some
+/// file systems of Linux.
 pub(in crate::fs) trait System {
-    /// Reads from the page cache only, and fails with [`ErrorKind::WouldBlock`] if the first byte is not there.
+    /// Reads from the page cache only, and fails with [`ErrorKind::WouldBlock`] if the first byte
+    /// is not there.
     fn read_cached(&self, _file: &File, _position: u64, _buffer: &mut [u8]) -> io::Result<usize> {
         Err(ErrorKind::Unsupported.into())
     }
@@ -41,7 +43,8 @@ pub(in crate::fs) trait System {
         None
     }
 
-    /// See [`crate::fs::FileSystem::page_cache_id`]. Without an id, a kill counts as a power failure.
+    /// See [`crate::fs::FileSystem::page_cache_id`]. Without an id, a kill counts as a power
+    /// failure.
     fn page_cache_id(&self, _path: &Path) -> Option<String> {
         None
     }

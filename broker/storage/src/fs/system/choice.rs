@@ -37,7 +37,8 @@ mod tests {
 
     use super::*;
 
-    /// Runs the tests of the real file system again, and this test to show that the variable has an effect.
+    /// Runs the tests of the real file system again, and this test to show that the variable has an
+    /// effect.
     #[test]
     fn file_system_works_with_the_fallbacks() {
         if std::env::var_os(FALLBACKS).is_some() {

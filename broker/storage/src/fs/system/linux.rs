@@ -1,4 +1,5 @@
-//! The calls that only Linux has. The standard library classifies `ENOSYS` and `EOPNOTSUPP` as [`ErrorKind::Unsupported`].
+//! The calls that only Linux has. The standard library classifies `ENOSYS` and `EOPNOTSUPP` as
+//! [`ErrorKind::Unsupported`].
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, IoSliceMut};
@@ -16,7 +17,8 @@ use super::calls::System;
 use crate::fs::aligned::BLOCK_BYTES;
 use crate::fs::file_system::WholeSync;
 
-/// `STATX_MNT_ID_UNIQUE`: asks for an id that no later mount gets. Kernels before Linux 6.8 ignore it, and reuse ids.
+/// `STATX_MNT_ID_UNIQUE`: asks for an id that no later mount gets. Kernels before Linux 6.8 ignore
+/// it, and reuse ids.
 const MOUNT_ID_UNIQUE: StatxFlags = StatxFlags::from_bits_retain(0x4000);
 
 pub(super) struct Linux;
@@ -33,7 +35,8 @@ impl System for Linux {
     }
 
     fn bypass_page_cache(&self, file: &File) {
-        // Kernels before Linux 6.1, and file systems that only emulate direct writes, report no alignment.
+        // Kernels before Linux 6.1, and file systems that only emulate direct writes, report no
+        // alignment.
         let Ok(found) = statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN) else { return };
         let fits = |alignment: u32| BLOCK_BYTES.is_multiple_of(alignment as usize);
         if fits(found.stx_dio_mem_align) && fits(found.stx_dio_offset_align) {
@@ -49,7 +52,8 @@ impl System for Linux {
     fn populate(&self, map: &MmapRaw, position: usize, bytes: usize) -> io::Result<()> {
         let populated = map.advise_range(memmap2::Advice::PopulateRead, position, bytes);
         populated.map_err(|error| match Errno::from_io_error(&error) {
-            // The kernel is older than 5.14, or a page cannot be read. A normal read returns the actual error.
+            // The kernel is older than 5.14, or a page cannot be read. A normal read returns the
+            // actual error.
             Some(Errno::INVAL | Errno::FAULT) => ErrorKind::Unsupported.into(),
             _ => error,
         })

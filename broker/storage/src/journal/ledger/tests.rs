@@ -15,7 +15,8 @@ fn ledger(files_max: usize, logs_max: usize) -> Ledger<i32> {
     ledger
 }
 
-/// Writes a frame with an entry of each log. Returns its file and block; `None` if the journal is full.
+/// Writes a frame with an entry of each log. Returns its file and block; `None` if the journal is
+/// full.
 fn write(ledger: &mut Ledger<i32>, logs: impl IntoIterator<Item = i32>) -> Option<(usize, usize)> {
     while let Some(file) = ledger.wanted_file() {
         ledger.file_created(file);

@@ -11,7 +11,8 @@ impl Fixture {
     }
 }
 
-/// The snapshot taken when the segment was rolled had not reached the disk, and nothing else contained the producer.
+/// The snapshot taken when the segment was rolled had not reached the disk, and nothing else
+/// contained the producer.
 #[test]
 fn producer_of_deleted_segments_continues_after_a_power_loss() {
     let mut it = Fixture::of_three_segments();
@@ -21,8 +22,8 @@ fn producer_of_deleted_segments_continues_after_a_power_loss() {
     assert_eq!(it.produce(18).unwrap().base_offset, offset(18));
 }
 
-/// A follower deletes what its leader has deleted, and may not have synced it. After a power loss its log continued at the
-/// new log start without the lost batches.
+/// A follower deletes what its leader has deleted, and may not have synced it. After a power loss
+/// its log continued at the new log start without the lost batches.
 #[test]
 fn producer_of_deleted_batches_continues_after_power_loss() {
     let mut it = Fixture::new();
@@ -33,7 +34,8 @@ fn producer_of_deleted_batches_continues_after_power_loss() {
     assert_eq!(it.produce(3).unwrap().base_offset, offset(3));
 }
 
-/// Deleted batches stay in their segment, where no repair reaches them. A start that met damage there forgot their producer.
+/// Deleted batches stay in their segment, where no repair reaches them. A start that met damage
+/// there forgot their producer.
 #[test]
 fn producer_of_deleted_batches_continues_after_damage() {
     let damages: [fn(&Fixture, &Path); 2] = [
@@ -71,7 +73,8 @@ fn snapshots_of_local_starts_do_not_pile_up() {
     assert_eq!(it.log().shared.snapshot_offsets().unwrap(), [3, 24, 27, 30].map(offset));
 }
 
-/// Snapshots are taken all the time, and only the last ones are kept. The one with the deleted producers has to stay.
+/// Snapshots are taken all the time, and only the last ones are kept. The one with the deleted
+/// producers has to stay.
 #[test]
 fn later_snapshots_do_not_replace_the_deleted_producers() {
     let mut it = Fixture::of_three_segments();
@@ -86,8 +89,8 @@ fn later_snapshots_do_not_replace_the_deleted_producers() {
     assert_eq!(it.produce(18).unwrap().base_offset, offset(23));
 }
 
-/// Of each producer the last five batches are remembered. If all of them are truncated, the one before them counts, however
-/// many segments lie in between.
+/// Of each producer the last five batches are remembered. If all of them are truncated, the one
+/// before them counts, however many segments lie in between.
 #[test]
 fn truncated_producer_continues_behind_its_deleted_batches() {
     for segments_between in [0, 5] {
@@ -105,7 +108,8 @@ fn truncated_producer_continues_behind_its_deleted_batches() {
     }
 }
 
-/// The leader remembers five batches of the producer, all above its log start, and the follower loses them again.
+/// The leader remembers five batches of the producer, all above its log start, and the follower
+/// loses them again.
 #[test]
 fn follower_that_starts_over_knows_the_batch_before() {
     for (mut leader, at) in [(Fixture::new(), 0), (Fixture::of_three_segments(), 18)] {
@@ -123,7 +127,8 @@ fn follower_that_starts_over_knows_the_batch_before() {
     }
 }
 
-/// The removal of a segment was in the page cache only, and a power failure after the next start restored it.
+/// The removal of a segment was in the page cache only, and a power failure after the next start
+/// restored it.
 #[test]
 fn interrupted_deletion_survives_a_power_failure() {
     let mut starts = Vec::new();
@@ -142,7 +147,8 @@ fn interrupted_deletion_survives_a_power_failure() {
     assert!(starts.iter().any(|start| *start > 0), "vacuous: {starts:?}");
 }
 
-/// The snapshot did not fit before the deletion, and later the deleted batches could not be read any more.
+/// The snapshot did not fit before the deletion, and later the deleted batches could not be read
+/// any more.
 #[test]
 fn full_disk_keeps_the_deleted_batches_of_a_busy_producer() {
     let mut it = Fixture::of_three_segments();

@@ -6,7 +6,8 @@ use super::*;
 const SECTOR: usize = 4096;
 const BATCHES: i64 = 100;
 
-/// A synced log in one segment. Each batch has one record of `value_bytes` bytes, filled with `byte`.
+/// A synced log in one segment. Each batch has one record of `value_bytes` bytes, filled with
+/// `byte`.
 fn written(byte: u8, value_bytes: usize) -> Fixture {
     let mut it = Fixture::with(LogOptions::default());
     (0..BATCHES).for_each(|_| append(&mut it, byte, value_bytes));

@@ -1,4 +1,5 @@
-//! Operations that fail half way: neither the running broker nor the next start may mistake what they leave for a valid log.
+//! Operations that fail half way: neither the running broker nor the next start may mistake what
+//! they leave for a valid log.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 
@@ -6,8 +7,9 @@ use super::reset::power_cut;
 use super::*;
 use crate::state::CompactionProgress;
 
-/// A truncation failed after it had lowered the log end, and the stop then stored the producers of the truncated batches as
-/// those of the new end. After the restart, the retry of such a batch was acknowledged as a duplicate, and so was lost.
+/// A truncation failed after it had lowered the log end, and the stop then stored the producers of
+/// the truncated batches as those of the new end. After the restart, the retry of such a batch was
+/// acknowledged as a duplicate, and so was lost.
 #[test]
 fn stop_after_a_failed_truncation_stores_no_truncated_producer() {
     let faults: [fn(&SimDisk, u64); 2] = [SimDisk::fail_sync, SimDisk::fail_write];
@@ -51,8 +53,8 @@ fn truncation_fails_if_a_later_snapshot_stays() {
     }
 }
 
-/// The next segment existed already. A smaller batch then fitted into the old one, and the next start dropped it as the
-/// remains of a truncation.
+/// The next segment existed already. A smaller batch then fitted into the old one, and the next
+/// start dropped it as the remains of a truncation.
 #[test]
 fn failed_roll_accepts_no_records_behind_the_next_segment() {
     let mut it = Fixture::new();
@@ -66,8 +68,8 @@ fn failed_roll_accepts_no_records_behind_the_next_segment() {
     assert_eq!(it.ends()[2], 3 + i64::from(is_acknowledged));
 }
 
-/// The disk becomes full before any of the writes. A log that is half way must not continue: the next append would follow the
-/// wrong record, or the next start would find a gap.
+/// The disk becomes full before any of the writes. A log that is half way must not continue: the
+/// next append would follow the wrong record, or the next start would find a gap.
 #[test]
 fn full_disk_leaves_no_log_in_use_that_has_half_started_over() {
     let (mut unchanged, mut offline) = (0, 0);
@@ -101,8 +103,9 @@ fn full_disk_leaves_no_log_in_use_that_has_half_started_over() {
     assert!(unchanged > 0 && offline > 0, "vacuous: {unchanged}, {offline}");
 }
 
-/// The leader had removed tombstones that this replica lacked. The replica noted their offset first, and kept its records
-/// through a power failure. The leader then let it continue, and the deleted keys were back.
+/// The leader had removed tombstones that this replica lacked. The replica noted their offset
+/// first, and kept its records through a power failure. The leader then let it continue, and the
+/// deleted keys were back.
 #[test]
 fn old_records_never_pass_for_a_copy_without_tombstones() {
     let mut leader = Fixture::of_three_segments();
@@ -125,8 +128,8 @@ fn old_records_never_pass_for_a_copy_without_tombstones() {
     assert_eq!(outcomes.len(), 3, "vacuous: {outcomes:?}");
 }
 
-/// The regular checkpoint wrote the old log start back. After a crash the empty log began there, and never copied the records
-/// below it.
+/// The regular checkpoint wrote the old log start back. After a crash the empty log began there,
+/// and never copied the records below it.
 #[test]
 fn checkpoint_keeps_the_log_start_of_a_log_that_starts_over() {
     let mut it = Fixture::of_three_segments();

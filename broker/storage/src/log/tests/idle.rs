@@ -3,7 +3,8 @@
 use super::*;
 
 impl Fixture {
-    /// Stops the process cleanly or by a kill, opens and closes the log, and returns the number of syncs.
+    /// Stops the process cleanly or by a kill, opens and closes the log, and returns the number of
+    /// syncs.
     fn syncs_of_a_life(&mut self, clean: bool) -> u64 {
         self.log = None;
         self.disk.kill();
@@ -43,8 +44,9 @@ fn empty_log_has_no_index_or_snapshot_files() {
     assert_eq!(names, ["00000000000000000000.log", mark, "partition.metadata"]);
 }
 
-/// After a kill, the folder of a log without unsynced records is not synced at the start. A power failure could then
-/// remove the name of a new segment, together with records that are written later.
+/// After a kill, the folder of a log without unsynced records is not synced at the start. A power
+/// failure could then remove the name of a new segment, together with records that are written
+/// later.
 #[test]
 fn name_of_empty_segment_is_synced_before_its_records() {
     let mut it = Fixture::new();

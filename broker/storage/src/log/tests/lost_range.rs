@@ -1,4 +1,5 @@
-//! A range that every replica has lost: reads fail there as on the damaged disk, also after restarts and truncations.
+//! A range that every replica has lost: reads fail there as on the damaged disk, also after
+//! restarts and truncations.
 
 use super::*;
 

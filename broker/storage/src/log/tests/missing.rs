@@ -128,7 +128,8 @@ fn with_unsaved_epoch() -> Fixture {
     it
 }
 
-/// Runs `change` with a power cut at each of its syncs, and after it; passes each restarted log to `check`.
+/// Runs `change` with a power cut at each of its syncs, and after it; passes each restarted log to
+/// `check`.
 fn crash_everywhere(change: impl Fn(&mut Log) -> Result<(), LogError>, check: impl Fn(&Fixture)) {
     for nth in 1.. {
         let mut is_done = false;

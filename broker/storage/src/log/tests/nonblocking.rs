@@ -66,8 +66,8 @@ fn nonblocking_read_of_cold_index() {
     assert_eq!(it.read_nonblocking(100).unwrap().into_bytes(), early);
 }
 
-/// The next good batch after damage is found only by reading everything in between, which would block other
-/// connections.
+/// The next good batch after damage is found only by reading everything in between, which would
+/// block other connections.
 #[test]
 fn nonblocking_read_does_not_search_after_damage() {
     let mut it = Fixture::new();

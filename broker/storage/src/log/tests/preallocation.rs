@@ -101,7 +101,8 @@ fn unused_prepared_file_is_removed() {
     }
 }
 
-/// A preparation that began before a roll must not reserve blocks in the segment that the roll closed.
+/// A preparation that began before a roll must not reserve blocks in the segment that the roll
+/// closed.
 #[test]
 fn late_preparation_skips_closed_segment() {
     let mut it = fixture();

@@ -1,4 +1,5 @@
-//! The newest batches in memory. The disk is cold, so a read that must not block succeeds only from memory.
+//! The newest batches in memory. The disk is cold, so a read that must not block succeeds only from
+//! memory.
 
 use super::*;
 

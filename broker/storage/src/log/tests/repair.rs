@@ -80,7 +80,8 @@ fn batches_of_another_history_are_refused() {
     assert_eq!(it.reader().bad_ranges(), [range(8, 10)]);
 }
 
-/// The damaged batch may have a tombstone that the other log has removed, and this log the record that it deletes.
+/// The damaged batch may have a tombstone that the other log has removed, and this log the record
+/// that it deletes.
 #[test]
 fn batches_that_are_compacted_further_are_refused() {
     let attributes = thalweg_protocol::batch::Attributes::default();

@@ -37,8 +37,8 @@ impl Fixture {
     }
 }
 
-/// While a follower was away, the leader merged neighbouring empty batches. The follower got a batch that began below
-/// its log end, and rejected it forever.
+/// While a follower was away, the leader merged neighbouring empty batches. The follower got a
+/// batch that began below its log end, and rejected it forever.
 #[test]
 fn follower_ends_inside_empty_batch_of_leader() {
     let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
@@ -57,7 +57,8 @@ fn follower_ends_inside_empty_batch_of_leader() {
     assert_eq!(first_of(plain.bytes()).base_offset, offset(3), "others get what is stored");
 }
 
-/// Records were deleted up to the middle of a batch. A follower that starts over there gets the whole batch.
+/// Records were deleted up to the middle of a batch. A follower that starts over there gets the
+/// whole batch.
 #[test]
 fn follower_starts_over_inside_batch() {
     let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
@@ -102,8 +103,8 @@ fn follower_continues_inside_batch_after_power_failure() {
     assert_eq!(follower.bases(), [0, 10]);
 }
 
-/// The log starts inside a batch, which was not synced yet. After a power loss that passed for damage, because the batch
-/// begins below the recovery point.
+/// The log starts inside a batch, which was not synced yet. After a power loss that passed for
+/// damage, because the batch begins below the recovery point.
 #[test]
 fn unsynced_batch_at_the_log_start_is_a_torn_tail() {
     let mut leader = Fixture::new();
@@ -123,8 +124,9 @@ fn unsynced_batch_at_the_log_start_is_a_torn_tail() {
     assert!(ends.contains(&7) && ends.iter().any(|end| *end > 7), "vacuous: {ends:?}");
 }
 
-/// Regression: a former leader had batches that no other replica had received, and all of them were deleted before it
-/// returned. It then rejected the batch at the new log start forever, because its own log ended inside that batch.
+/// Regression: a former leader had batches that no other replica had received, and all of them were
+/// deleted before it returned. It then rejected the batch at the new log start forever, because its
+/// own log ended inside that batch.
 #[test]
 fn deleted_log_continues_within_a_batch_of_another_leader() {
     let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
@@ -223,7 +225,8 @@ fn append_compared(it: &mut Fixture, batch: &CheckedBatch) -> Result<Appended, A
     Ok(outcome.appended().unwrap())
 }
 
-/// Other producers write while the records are compared, and a new leader may have truncated the stored batch.
+/// Other producers write while the records are compared, and a new leader may have truncated the
+/// stored batch.
 #[test]
 fn log_changes_while_repeated_batch_is_compared() {
     let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
@@ -262,7 +265,8 @@ fn log_changes_while_repeated_batch_is_compared() {
     assert!(!append_compared(&mut it, &encode(Compression::Gzip, b"once")).unwrap().duplicate);
 }
 
-/// Two processes with one producer id may send equal values. Only some of Kafka's clients repeat a batch with another time.
+/// Two processes with one producer id may send equal values. Only some of Kafka's clients repeat a
+/// batch with another time.
 #[test]
 fn repeated_sequence_with_other_times_is_rejected() {
     let encode = |codec, time| {

@@ -55,8 +55,9 @@ pub(super) fn power_cut(disk: &SimDisk) {
     disk.crash(Crash::seeded(1).leaving(Survivors::Nothing));
 }
 
-/// After a failover, this replica had missed batches of an idempotent producer and rejected its next valid batch as out
-/// of order. Also, the leader took the last epoch of the old log for that of the new one.
+/// After a failover, this replica had missed batches of an idempotent producer and rejected its
+/// next valid batch as out of order. Also, the leader took the last epoch of the old log for that
+/// of the new one.
 #[test]
 fn reset_ahead_forgets_producers_and_epochs() {
     let mut it = Fixture::of_three_segments();
@@ -91,8 +92,8 @@ fn reset_to_base_offset_of_later_segment() {
     assert_eq!((it.ends(), it.bases()), ([12, 15, 15], vec![12]));
 }
 
-/// A deletion of records had raised the log start. After a reset below it, a restart lost the records that were written
-/// there.
+/// A deletion of records had raised the log start. After a reset below it, a restart lost the
+/// records that were written there.
 #[test]
 fn reset_below_log_start_keeps_later_records() {
     let mut it = Fixture::of_three_segments();
@@ -124,7 +125,8 @@ fn power_failure_during_reset_leaves_no_gap() {
             assert_eq!(report.bad_ranges, [], "sync {nth}, seed {seed}");
             let [start, _, end] = it.ends();
             assert!(end <= 18 || start == 100, "sync {nth}, seed {seed}: {start} to {end}");
-            // Until the old segments are gone, their producers are known, also without readable records.
+            // Until the old segments are gone, their producers are known, also without readable
+            // records.
             if start == 100 || start < end {
                 let has_producers = !it.log().producers().is_empty();
                 assert_eq!(has_producers, start < end, "sync {nth}, seed {seed}");
@@ -135,8 +137,8 @@ fn power_failure_during_reset_leaves_no_gap() {
     assert!(outcomes.len() > 2, "vacuous: {outcomes:?}");
 }
 
-/// A truncation leaves bytes in the segment before the new one, which hides them. When both were dropped, a power failure
-/// could remove the new one alone.
+/// A truncation leaves bytes in the segment before the new one, which hides them. When both were
+/// dropped, a power failure could remove the new one alone.
 #[test]
 fn power_failure_during_reset_restores_no_truncated_record() {
     let truncated = |is_restarted| {
@@ -187,12 +189,14 @@ fn emptied_log_keeps_last_epoch_after_restart() {
             _ => drop(it.restart_by_checkpoints(power_cut)),
         }
     }
-    // The leader never had this epoch, so the follower truncates to its end and must not report it again.
+    // The leader never had this epoch, so the follower truncates to its end and must not report it
+    // again.
     it.log().truncate(offset(18), NOW).unwrap();
     assert_eq!(it.reader().latest_epoch(), None);
 }
 
-/// A follower begins at its leader's log start and gets the state of producers below it from the leader.
+/// A follower begins at its leader's log start and gets the state of producers below it from the
+/// leader.
 #[test]
 fn start_over_adopts_producers_of_leader() {
     let (mut leader, mut follower) = (Fixture::of_three_segments(), Fixture::of_three_segments());
@@ -238,8 +242,8 @@ fn companion_files_are_deleted_with_their_segment() {
     assert!(!it.disk.exists(&path(&it, 13)));
 }
 
-/// The new segment was created, but there was no space for the producers of the leader. The log stayed as it was, and the next
-/// start took the gap before that segment for damage.
+/// The new segment was created, but there was no space for the producers of the leader. The log
+/// stayed as it was, and the next start took the gap before that segment for damage.
 #[test]
 fn start_over_on_a_full_disk_leaves_no_segment() {
     let mut failed = 0;

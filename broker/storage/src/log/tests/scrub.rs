@@ -13,7 +13,8 @@ fn fixture() -> Fixture {
 }
 
 impl Fixture {
-    /// One complete scrub in pieces of `bytes_max`. Returns the number of bytes and the damaged ranges.
+    /// One complete scrub in pieces of `bytes_max`. Returns the number of bytes and the damaged
+    /// ranges.
     fn scrub(&self, bytes_max: u64) -> (u64, Vec<BadRange>) {
         let (mut bytes, mut found, mut place) = (0, Vec::new(), None);
         loop {

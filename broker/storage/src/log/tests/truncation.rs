@@ -24,9 +24,9 @@ impl Fixture {
     }
 }
 
-/// A sync began after a truncation had lowered the synced end, but before it had lowered the log end, and then
-/// published the old end. Records that later got these offsets counted as synced too early. Found by the test
-/// `interleavings`.
+/// A sync began after a truncation had lowered the synced end, but before it had lowered the log
+/// end, and then published the old end. Records that later got these offsets counted as synced too
+/// early. Found by the test `interleavings`.
 #[test]
 fn sync_during_truncation_publishes_nothing() {
     let mut it = Fixture::new();
@@ -53,8 +53,9 @@ fn sync_during_truncation_publishes_nothing() {
     assert_eq!(it.reader().sync().unwrap(), offset(3));
 }
 
-/// A failed sync or a kill left the names of the new end in the page cache only. The next start did not sync them, because
-/// the log had no records above its recovery point, and a power failure restored what was truncated. Found by random lives.
+/// A failed sync or a kill left the names of the new end in the page cache only. The next start did
+/// not sync them, because the log had no records above its recovery point, and a power failure
+/// restored what was truncated. Found by random lives.
 #[test]
 fn interrupted_truncation_survives_a_power_failure() {
     // Inside a segment, and at its base offset.
@@ -97,8 +98,8 @@ fn latest_tail_copy_is_kept_despite_lower_offset() {
         it.append(1);
         it.tear();
     }
-    // The leader makes this replica start over, which creates a new segment. Then the old segment is damaged at its new
-    // end.
+    // The leader makes this replica start over, which creates a new segment. Then the old segment
+    // is damaged at its new end.
     it.log().reset(offset(0), NOW).unwrap();
     it.append(1);
     it.reader().sync().unwrap();
@@ -106,8 +107,9 @@ fn latest_tail_copy_is_kept_despite_lower_offset() {
     assert_eq!(it.tail_copies(), [1, 4, 5, 6]);
 }
 
-/// A power failure removed batches, but their producer snapshot reappeared with the next one, after the log had grown
-/// past it. The retry of a lost record was then taken for a duplicate. Found by random lives of a compacted log.
+/// A power failure removed batches, but their producer snapshot reappeared with the next one, after
+/// the log had grown past it. The retry of a lost record was then taken for a duplicate. Found by
+/// random lives of a compacted log.
 #[test]
 fn snapshot_of_truncated_batches_stays_deleted() {
     let mut it = Fixture::new();
@@ -134,8 +136,8 @@ fn snapshot_of_truncated_batches_stays_deleted() {
     assert!(!append(&mut it, one, 3).duplicate, "it was never acknowledged");
 }
 
-/// Without the end of the damaged range, recovery took damage of an unsynced batch for damage of synced ones, and left
-/// a permanent gap.
+/// Without the end of the damaged range, recovery took damage of an unsynced batch for damage of
+/// synced ones, and left a permanent gap.
 #[test]
 fn unsynced_damage_around_log_start_is_truncated() {
     let mut it = Fixture::new();

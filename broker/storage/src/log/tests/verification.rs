@@ -1,11 +1,12 @@
-//! No read returns a damaged byte, unless it is fresh: written by this process, and in the page cache since.
+//! No read returns a damaged byte, unless it is fresh: written by this process, and in the page
+//! cache since.
 
 use super::*;
 
 const BATCHES: i64 = 12;
 
-/// A synced log of batches with two records each, and its bytes. Every second batch has an index entry, so that reads skip
-/// headers.
+/// A synced log of batches with two records each, and its bytes. Every second batch has an index
+/// entry, so that reads skip headers.
 fn filled() -> (Fixture, Bytes) {
     let mut it = Fixture::with(LogOptions { index_interval_bytes: 400, ..LogOptions::default() });
     (0..BATCHES).for_each(|_| _ = it.append(2));
@@ -55,7 +56,8 @@ fn any_flipped_header_bit_costs_one_batch() {
     }
 }
 
-/// The damaged header claims the offsets of the next batch, and was returned to a reader that asked for them.
+/// The damaged header claims the offsets of the next batch, and was returned to a reader that asked
+/// for them.
 #[test]
 fn read_after_a_damaged_last_offset_skips_it() {
     let (it, written) = filled();
@@ -85,7 +87,8 @@ fn fresh_bytes_are_not_verified_until_they_expire() {
     assert_eq!(it.reader().take_new_bad_ranges(), [], "damage is reported once");
 }
 
-/// The kernel reads ahead, so the damaged bytes may be in the page cache again when they are asked for.
+/// The kernel reads ahead, so the damaged bytes may be in the page cache again when they are asked
+/// for.
 #[test]
 fn one_miss_of_the_page_cache_ends_freshness() {
     let (it, _) = filled();
@@ -98,7 +101,8 @@ fn one_miss_of_the_page_cache_ends_freshness() {
     assert!(matches!(it.read(0), Err(ReadError::Corrupt { .. })));
 }
 
-/// An election compares the last batches, a search by time reads some, and an append loads the last page.
+/// An election compares the last batches, a search by time reads some, and an append loads the last
+/// page.
 #[test]
 fn other_loads_of_pages_end_freshness_too() {
     let loads: [fn(&mut Fixture); 3] = [

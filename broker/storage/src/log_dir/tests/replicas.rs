@@ -1,4 +1,5 @@
-//! The state that a log directory keeps for the cluster: marks, strays, and how the last process ended.
+//! The state that a log directory keeps for the cluster: marks, strays, and how the last process
+//! ended.
 
 use std::collections::BTreeMap;
 
@@ -81,7 +82,8 @@ fn stray_folder_is_kept_until_removed() {
     assert_eq!((found.partitions.len(), found.strays.len(), found.deleted.len()), (1, 0, 0));
 }
 
-/// For replicas, a kill that leaves the page cache is as good as a clean stop, unless something failed before.
+/// For replicas, a kill that leaves the page cache is as good as a clean stop, unless something
+/// failed before.
 #[test]
 fn kill_differs_from_power_failure_and_error() {
     let disk = SimDisk::new(1);

@@ -106,15 +106,15 @@ fn damaged_file_reports_line() {
     assert!(error(b"0\n2\n3 7\n4 7\n").contains("line 4"));
 }
 
-/// The seven ways in which two histories can diverge, after KIP-279 and its TLA+ specification. The follower requests
-/// the end of its last epoch, truncates to the lower of that end and its own end of the returned epoch, and repeats
-/// this until the histories match.
+/// The seven ways in which two histories can diverge, after KIP-279 and its TLA+ specification. The
+/// follower requests the end of its last epoch, truncates to the lower of that end and its own end
+/// of the returned epoch, and repeats this until the histories match.
 #[test]
 fn lookups_find_last_shared_record() {
     let mut random = fastrand::Rng::with_seed(7);
     for round in 0..20_000 {
-        // A shared history, followed by separate ones. Each record is represented by its epoch. The two sides never use
-        // the same epoch for different records.
+        // A shared history, followed by separate ones. Each record is represented by its epoch. The
+        // two sides never use the same epoch for different records.
         let mut shared: Vec<i32> = Vec::new();
         let mut epoch = 0;
         for _ in 0..random.usize(0..6) {

@@ -129,8 +129,8 @@ struct Model {
     deadlines: BTreeMap<u32, Duration>,
 }
 
-/// Random appends, truncations and rounds that finish in parts and in any order. The simulated disk keeps what was
-/// written when a sync began.
+/// Random appends, truncations and rounds that finish in parts and in any order. The simulated disk
+/// keeps what was written when a sync began.
 #[test]
 fn random_rounds_publish_only_synced_ends() {
     for seed in 0..2000 {
@@ -159,7 +159,8 @@ fn random_rounds_publish_only_synced_ends() {
                 }
                 _ => {
                     let Some(log) = open.pop() else { continue };
-                    // The sync of this file begins here at the latest, and covers everything written.
+                    // The sync of this file begins here at the latest, and covers everything
+                    // written.
                     let state = model.logs.get_mut(&log).unwrap();
                     state.1 = state.0;
                     // This append happens during the sync, so it is not covered.
@@ -220,7 +221,8 @@ fn drain(commit: &mut GroupCommit<u32>, model: &mut Model, open: &mut Vec<u32>, 
     assert!(commit.is_idle(), "seed {seed}");
     for (log, (written, _)) in &model.logs {
         let published = model.published.get(log).copied().unwrap_or(0);
-        // If a truncation goes below a published end, the log itself announces it, not group commit.
+        // If a truncation goes below a published end, the log itself announces it, not group
+        // commit.
         assert!(published >= *written, "seed {seed}: log {log}: {published} of {written}");
     }
 }

@@ -1,5 +1,5 @@
-//! The operations on the log: appends of random records, syncs, truncations, deletions, and compaction runs with all of
-//! these in the middle.
+//! The operations on the log: appends of random records, syncs, truncations, deletions, and
+//! compaction runs with all of these in the middle.
 
 use std::cell::RefCell;
 
@@ -106,7 +106,8 @@ impl World {
         self.settle("the recovery points", written).map(|_| ())
     }
 
-    /// Truncates the log like a follower whose leader has a different end, never below committed records.
+    /// Truncates the log like a follower whose leader has a different end, never below committed
+    /// records.
     pub(crate) fn truncate(&mut self) -> Verdict {
         let from = self.model.high_watermark.max(self.model.start);
         let places = self.model.boundaries(from);

@@ -131,7 +131,8 @@ impl World {
         Ok(())
     }
 
-    /// Lets producers continue where the log ends for them. A producer that the log may have forgotten gets a new id.
+    /// Lets producers continue where the log ends for them. A producer that the log may have
+    /// forgotten gets a new id.
     pub(crate) fn align_writers(&mut self) {
         let start = self.log().local_start().get();
         for writer in &mut self.writers {

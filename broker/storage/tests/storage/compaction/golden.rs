@@ -1,8 +1,8 @@
-//! Proves that a compacted log is written as `docs/formats/disk-format.md` describes it, with an empty batch, a batch kept for
-//! its producer, and a batch with a delete horizon.
+//! Proves that a compacted log is written as `docs/formats/disk-format.md` describes it, with an
+//! empty batch, a batch kept for its producer, and a batch with a delete horizon.
 //!
-//! `tests/golden/compacted/` contains the data file, the checkpoint and its copy. `THALWEG_WRITE_GOLDEN=1` regenerates them; only
-//! an ADR may require that.
+//! `tests/golden/compacted/` contains the data file, the checkpoint and its copy.
+//! `THALWEG_WRITE_GOLDEN=1` regenerates them; only an ADR may require that.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -22,8 +22,8 @@ fn golden_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/compacted")
 }
 
-/// Two batches that become one empty batch, one that is kept for its producer, a tombstone, and a batch that is
-/// removed.
+/// Two batches that become one empty batch, one that is kept for its producer, a tombstone, and a
+/// batch that is removed.
 fn written() -> World {
     let mut world = World::new(1);
     world.is_plain = true;

@@ -1,11 +1,11 @@
-//! Proves that compaction keeps the last record of each key unchanged, and removes only older records and expired
-//! tombstones.
+//! Proves that compaction keeps the last record of each key unchanged, and removes only older
+//! records and expired tombstones.
 //!
-//! The real log runs on the simulated disk, together with a model that is a plain list of records (`model.rs`). Random
-//! schedules append, sync, roll, truncate, delete and compact, with appends, reads, rolls, deletions and stops in the
-//! middle of a run. Power failures happen at every sync in turn, at any write, or anywhere. After each step, all
-//! records are compared with the model, and also producers, epochs, searches by time, and every slice that a reader
-//! still holds.
+//! The real log runs on the simulated disk, together with a model that is a plain list of records
+//! (`model.rs`). Random schedules append, sync, roll, truncate, delete and compact, with appends,
+//! reads, rolls, deletions and stops in the middle of a run. Power failures happen at every sync in
+//! turn, at any write, or anywhere. After each step, all records are compared with the model, and
+//! also producers, epochs, searches by time, and every slice that a reader still holds.
 //!
 //! `N` is the number of crashes (default 10,000), `SEED` runs a single seed.
 

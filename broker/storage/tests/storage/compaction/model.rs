@@ -108,8 +108,9 @@ impl Model {
         numbered.collect()
     }
 
-    /// Compares the actual records from `start` on with those that must and may exist. Everything below `cleaned_end`
-    /// was compacted, and tombstones remain for `retention_ms`. Returns how many tombstones were missing.
+    /// Compares the actual records from `start` on with those that must and may exist. Everything
+    /// below `cleaned_end` was compacted, and tombstones remain for `retention_ms`. Returns how
+    /// many tombstones were missing.
     pub(crate) fn compare(
         &self,
         found: &BTreeMap<i64, Fields>,
@@ -153,8 +154,8 @@ impl Model {
         Ok(gone)
     }
 
-    /// The epoch and the batches of a producer's newest epoch above `start`, oldest first: first sequence, last
-    /// sequence, last offset.
+    /// The epoch and the batches of a producer's newest epoch above `start`, oldest first: first
+    /// sequence, last sequence, last offset.
     pub(crate) fn of_producer(&self, producer: i64, start: i64) -> (i16, Vec<(i32, i32, i64)>) {
         let above = self.batches.iter().filter(|batch| batch.base >= start);
         let known = above.filter_map(|batch| batch.sequenced.map(|it| (batch, it)));

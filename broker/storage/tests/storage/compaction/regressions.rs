@@ -53,8 +53,9 @@ fn whole_log(world: &World) -> CompactionRequest {
     }
 }
 
-/// The horizon was once computed from the time of the segment's file, which every rewrite or restored backup renews,
-/// and from the records' timestamps, so that tombstones of old events were removed at once.
+/// The horizon was once computed from the time of the segment's file, which every rewrite or
+/// restored backup renews, and from the records' timestamps, so that tombstones of old events were
+/// removed at once.
 #[test]
 fn tombstone_horizon_is_set_by_first_run() {
     let mut world = started();
@@ -72,7 +73,8 @@ fn tombstone_horizon_is_set_by_first_run() {
     assert_eq!(world.machine.seen.tombstones_missing, 1);
 }
 
-/// If the older records of a key do not fit into memory, the tombstone gets its horizon only after they were removed.
+/// If the older records of a key do not fit into memory, the tombstone gets its horizon only after
+/// they were removed.
 #[test]
 fn small_memory_limit_needs_more_passes() {
     let mut world = started();
@@ -92,9 +94,9 @@ fn small_memory_limit_needs_more_passes() {
     assert_eq!(done.removed_records, 300);
 }
 
-/// Batches were once kept only for the state of producers at the log end. After a power failure the end was lost, and
-/// two older batches that now had the state had already been emptied. Found by the schedule with a crash at every sync,
-/// seed 4.
+/// Batches were once kept only for the state of producers at the log end. After a power failure the
+/// end was lost, and two older batches that now had the state had already been emptied. Found by
+/// the schedule with a crash at every sync, seed 4.
 #[test]
 fn producers_are_kept_for_every_possible_log_end() {
     let mut world = started();
@@ -120,9 +122,9 @@ fn producers_are_kept_for_every_possible_log_end() {
     assert_eq!(world.model.end(), 8);
 }
 
-/// Log start and recovery point are normally between two batches, but an empty batch can cover both. A restart compared
-/// its epoch with the one that begins at the log start according to the epoch file, and reported damage. Found by
-/// random lives, seed 124.
+/// Log start and recovery point are normally between two batches, but an empty batch can cover
+/// both. A restart compared its epoch with the one that begins at the log start according to the
+/// epoch file, and reported damage. Found by random lives, seed 124.
 #[test]
 fn empty_batch_covers_log_start_and_recovery_point() {
     let mut world = started();
@@ -142,7 +144,8 @@ fn empty_batch_covers_log_start_and_recovery_point() {
     assert_eq!((world.model.start, world.model.end()), (3, 10));
 }
 
-/// The topic was deleted during a run. The next file could not be created, which took the whole directory offline.
+/// The topic was deleted during a run. The next file could not be created, which took the whole
+/// directory offline.
 #[test]
 fn deletion_of_log_ends_only_the_run() {
     for after in [1, 30, 101, 105, 120] {
@@ -175,8 +178,9 @@ fn deletion_of_log_ends_only_the_run() {
     }
 }
 
-/// The scrub opened files by their final names. During the replacement of a segment, that name still belonged to the
-/// old file, and good records of the new segment were reported as damaged until the next restart.
+/// The scrub opened files by their final names. During the replacement of a segment, that name
+/// still belonged to the old file, and good records of the new segment were reported as damaged
+/// until the next restart.
 #[test]
 fn scrub_during_replacement_of_segment() {
     let mut world = started();
@@ -205,8 +209,9 @@ fn scrub_during_replacement_of_segment() {
     assert_eq!((done.groups, done.removed_records), (1, 40));
 }
 
-/// The log was truncated below the end of a run that had no more files to replace. The run then recorded progress up to
-/// its own end. Records written there later would never have been compacted with older ones of the same key.
+/// The log was truncated below the end of a run that had no more files to replace. The run then
+/// recorded progress up to its own end. Records written there later would never have been compacted
+/// with older ones of the same key.
 #[test]
 fn truncation_during_run_prevents_progress_update() {
     let mut truncations = 0;
@@ -245,8 +250,8 @@ fn truncation_during_run_prevents_progress_update() {
     assert!((6..39).contains(&truncations), "{truncations} runs met a truncation");
 }
 
-/// The progress of compaction could not be lowered, and the log was truncated anyway. After a restart, the old progress
-/// would have applied to later records.
+/// The progress of compaction could not be lowered, and the log was truncated anyway. After a
+/// restart, the old progress would have applied to later records.
 #[test]
 fn truncation_fails_if_progress_cannot_be_lowered() {
     let mut world = started();
@@ -263,8 +268,8 @@ fn truncation_fails_if_progress_cannot_be_lowered() {
     assert_eq!((world.reader().log_end().get(), world.reader().cleaned_end().get()), (2, 2));
 }
 
-/// A crash during a truncation restored the old progress file. Its offsets were above the log end, and would have
-/// become valid as soon as the log had grown past them.
+/// A crash during a truncation restored the old progress file. Its offsets were above the log end,
+/// and would have become valid as soon as the log had grown past them.
 #[test]
 fn progress_above_log_end_is_discarded_durably() {
     let mut world = started();

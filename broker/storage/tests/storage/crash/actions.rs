@@ -40,14 +40,16 @@ impl World {
         Ok(())
     }
 
-    /// An append was rejected because the machine is down, the directory failed, or the disk is full.
+    /// An append was rejected because the machine is down, the directory failed, or the disk is
+    /// full.
     fn refused(&mut self, at: usize, error: &str) -> Verdict {
         if self.machine.disk.is_down() {
             return Ok(());
         }
         self.part(at).history.open_append = None;
         match self.dir().state() {
-            // No checksum covers the leader epoch, so a flipped bit in the last batch's epoch may fence later appends.
+            // No checksum covers the leader epoch, so a flipped bit in the last batch's epoch may
+            // fence later appends.
             DirState::Online if self.is_damaged && error.contains("epoch") => {
                 self.machine.seen.fenced_by_damage += 1;
                 Ok(())

@@ -39,7 +39,8 @@ pub(crate) fn flip_an_index(world: &mut World, ending: &str) -> Verdict {
     world.fill()
 }
 
-/// A random byte of one of the files with this ending, mostly in a batch header, where damage has the largest effect.
+/// A random byte of one of the files with this ending, mostly in a batch header, where damage has
+/// the largest effect.
 fn any_byte(world: &mut World, at: usize, ending: &str) -> Verdict<Option<(PathBuf, usize)>> {
     let folder = world.folder(at);
     let files = world.machine.disk.list(&folder).map_err(|error| error.to_string())?;
@@ -81,8 +82,8 @@ fn a_position(rng: &mut Rng, content: &[u8], synced: i64) -> Verdict<Option<usiz
     Ok(rng.choice(starts).map(|start| start + rng.usize(0..HEADER_BYTES)))
 }
 
-/// Removes the folder of a partition, as if a disk was not mounted. Opening it must fail and must not leave anything
-/// that the next start would mistake for the partition.
+/// Removes the folder of a partition, as if a disk was not mounted. Opening it must fail and must
+/// not leave anything that the next start would mistake for the partition.
 pub(crate) fn lose_a_folder(world: &mut World) -> Verdict {
     world.start()?;
     world.fill()?;

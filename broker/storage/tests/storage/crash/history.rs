@@ -88,7 +88,8 @@ impl History {
         self.open_reset = None;
     }
 
-    /// The base offsets of all batches from `from` on, and the log end: all possible targets of a truncation.
+    /// The base offsets of all batches from `from` on, and the log end: all possible targets of a
+    /// truncation.
     pub(crate) fn boundaries(&self, from: i64) -> Vec<i64> {
         let bases = self.batches.iter().map(|batch| batch.base).chain([self.end()]);
         bases.filter(|base| *base >= from).collect()

@@ -1,9 +1,11 @@
-//! Proves that no crash loses a synced batch, restores a truncated one, or changes records that could be read.
+//! Proves that no crash loses a synced batch, restores a truncated one, or changes records that
+//! could be read.
 //!
-//! The real log, log directory, journal and group commit run on the simulated disk. Random schedules append, sync, roll,
-//! truncate, delete, expire, write checkpoints and stop cleanly. Power failures happen at every sync in turn, at any
-//! write, or anywhere, and keep any subset of the unsynced pages and names. After each restart all records are compared
-//! byte for byte with the test's own history (`history.rs`).
+//! The real log, log directory, journal and group commit run on the simulated disk. Random
+//! schedules append, sync, roll, truncate, delete, expire, write checkpoints and stop cleanly.
+//! Power failures happen at every sync in turn, at any write, or anywhere, and keep any subset of
+//! the unsynced pages and names. After each restart all records are compared byte for byte with the
+//! test's own history (`history.rs`).
 //!
 //! `N` is the number of crashes (default 10,000), `SEED` runs a single seed.
 
@@ -66,7 +68,8 @@ fn crash_at_every_sync_keeps_synced_records() {
     assert_not_vacuous(&a_crash_at_every_sync::<World>(), &never);
 }
 
-/// A folder's sync failed during a truncation or a deletion. After the restart, a power failure brought the records back.
+/// A folder's sync failed during a truncation or a deletion. After the restart, a power failure
+/// brought the records back.
 #[test]
 fn removed_records_stay_removed() {
     for seed in [680, 875, 1607] {
@@ -75,7 +78,8 @@ fn removed_records_stay_removed() {
     }
 }
 
-/// The sync of a new journal file fails, and the next start removes the file. A later kill loses nothing.
+/// The sync of a new journal file fails, and the next start removes the file. A later kill loses
+/// nothing.
 #[test]
 fn kill_after_a_removed_journal_loses_nothing() {
     lives(&mut World::new(477)).unwrap();
@@ -105,7 +109,8 @@ fn flipped_bit_in_synced_data_is_reported() {
     assert!(flipped > 0 && reported > 0, "vacuous: {flipped} bits, {reported} reported");
     let (one, more) = (total.seen.spoiled_one, total.seen.spoiled_more);
     eprintln!("{flipped} bits flipped, {reported} reported, {one} spoiled one batch, {more} more");
-    // A damaged length can hide the batches that follow it. No other damage may affect more than one batch.
+    // A damaged length can hide the batches that follow it. No other damage may affect more than
+    // one batch.
     assert!(one > 0 && more * 10 < flipped, "{more} of {flipped} bits spoil several batches");
 }
 

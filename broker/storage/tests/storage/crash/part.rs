@@ -76,7 +76,8 @@ impl Part {
     pub(crate) fn append(&mut self, rng: &mut Rng, now: i64) -> Verdict<Attempt> {
         // The index after the last one stands for a producer that is not idempotent.
         let writer = self.writers.get(rng.usize(0..=self.writers.len())).copied();
-        // The producer of a damaged batch is forgotten and then rejected, which is better than storing a record twice.
+        // The producer of a damaged batch is forgotten and then rejected, which is better than
+        // storing a record twice.
         let writer = writer.filter(|_| !self.is_damaged);
         let records = rng.i32(1..=4);
         let sent = send(rng, records, writer.map(|writer| writer.sequenced()), now);
@@ -121,7 +122,8 @@ impl Part {
         self.log().expire_producers(TimestampMs::new(i64::MAX));
     }
 
-    /// Sends a remembered batch again. It must get the offsets of the original. Returns false if there is none.
+    /// Sends a remembered batch again. It must get the offsets of the original. Returns false if
+    /// there is none.
     pub(crate) fn repeat(&mut self, rng: &mut Rng, now: i64) -> Verdict<bool> {
         let writer = self.writers[rng.usize(0..self.writers.len())];
         if self.discarded.contains(&writer.producer) {
@@ -219,8 +221,8 @@ impl Part {
         Ok(())
     }
 
-    /// One flipped bit damages its own batch, and at worst some that follow directly. All others must be read as
-    /// written.
+    /// One flipped bit damages its own batch, and at worst some that follow directly. All others
+    /// must be read as written.
     fn check_damaged(&mut self, reader: &LogReader, start: i64, end: i64) -> Verdict {
         let readable = self.history.batches.iter().filter(|batch| batch.base >= start);
         let mut is_spoiled = Vec::new();
@@ -290,8 +292,8 @@ impl Part {
         Ok(())
     }
 
-    /// A restart or a truncation has removed batches. Producers continue where the log ends for them; one that the log
-    /// may have forgotten gets a new id.
+    /// A restart or a truncation has removed batches. Producers continue where the log ends for
+    /// them; one that the log may have forgotten gets a new id.
     pub(crate) fn align_writers(&mut self) {
         let start = self.log().local_start().get();
         for writer in &mut self.writers {

@@ -1,4 +1,5 @@
-//! A broker's storage without the broker: one simulated disk, its log directory, two logs, a flusher.
+//! A broker's storage without the broker: one simulated disk, its log directory, two logs, a
+//! flusher.
 //!
 //! The test itself acts as the flusher, step by step, with the storage's own group commit.
 
@@ -54,7 +55,8 @@ impl World {
         self.parts[at].locked()
     }
 
-    /// On a full disk, after the reserve was used up, the operation may also fail, but must not change anything.
+    /// On a full disk, after the reserve was used up, the operation may also fail, but must not
+    /// change anything.
     pub(crate) fn settle_unless_full<T, E: Display>(
         &self,
         what: &str,

@@ -155,7 +155,8 @@ fn unreadable_log_makes_a_damaged_frame_count_as_lost() {
     assert!(bench.machine.open_dir(0, 0).unwrap().has_lost_frame());
 }
 
-/// Records 0 and 1 are synced in place, and 2 and 3 are in the journal. Then the segment loses all but record 0.
+/// Records 0 and 1 are synced in place, and 2 and 3 are in the journal. Then the segment loses all
+/// but record 0.
 fn restart_with_shortened_segment(stores_recovery_point: bool) -> Bench {
     let mut bench = Bench::new(1);
     let reader = bench.logs[0].reader();

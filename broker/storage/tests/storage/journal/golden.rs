@@ -1,8 +1,9 @@
-//! Pins the journal. The files in `tests/golden/journal/` were written from the tables in `docs/formats/disk-format.md`, not by this
-//! code.
+//! Pins the journal. The files in `tests/golden/journal/` were written from the tables in
+//! `docs/formats/disk-format.md`, not by this code.
 //!
-//! The checkpoint starts at frame 7, and voids partition 1 below frame 8. The file has frames 7 and 8 with entries of both
-//! partitions, then the old frame 2 of its previous use, then a frame 9 of another journal.
+//! The checkpoint starts at frame 7, and voids partition 1 below frame 8. The file has frames 7 and
+//! 8 with entries of both partitions, then the old frame 2 of its previous use, then a frame 9 of
+//! another journal.
 
 use thalweg_storage::fs::FileSystem;
 

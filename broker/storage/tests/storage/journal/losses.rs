@@ -1,5 +1,5 @@
-//! Records that the journal had synced at the last checkpoint survive a power failure, or are reported as damaged, whatever
-//! happens to the journal's files.
+//! Records that the journal had synced at the last checkpoint survive a power failure, or are
+//! reported as damaged, whatever happens to the journal's files.
 
 use thalweg_protocol::Offset;
 use thalweg_storage::SyncedMetadata;
@@ -100,7 +100,8 @@ fn accounts_for_all(bench: &Bench) -> bool {
     })
 }
 
-/// The losses after which records are missing without a trace in their log, also after a second restart.
+/// The losses after which records are missing without a trace in their log, also after a second
+/// restart.
 fn silent_losses(has_checkpoint: bool) -> Vec<(&'static str, Loss)> {
     let is_silent = |(name, loss): &(&str, Loss)| {
         let bench = after_loss(name, *loss, has_checkpoint);

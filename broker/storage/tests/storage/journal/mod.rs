@@ -1,4 +1,5 @@
-//! Proves the rules of the journal one by one, and pins its format. `crash/` and `compaction/` run it through random crashes.
+//! Proves the rules of the journal one by one, and pins its format. `crash/` and `compaction/` run
+//! it through random crashes.
 
 mod bench;
 mod damage;

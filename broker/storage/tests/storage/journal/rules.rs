@@ -16,7 +16,8 @@ fn one_sync_makes_many_logs_durable() {
     assert_eq!(bench.logs[0].reader().recovery_point(), Offset::ZERO);
     let bench = bench.cut_power();
     assert_eq!(bench.dir.journal_report().unwrap().segments, 50);
-    // The first start has removed the journal, so the segments themselves must be on stable storage.
+    // The first start has removed the journal, so the segments themselves must be on stable
+    // storage.
     let bench = bench.cut_power();
     assert!(bench.dir.journal_report().is_none());
     assert!((0..50).all(|log| bench.readable(log) == [0]));

@@ -1,4 +1,5 @@
-//! Scripted cases. Most logs have ten records in each batch, and each record has its offset as its key.
+//! Scripted cases. Most logs have ten records in each batch, and each record has its offset as its
+//! key.
 
 use std::cell::Cell;
 use std::ops::Range;

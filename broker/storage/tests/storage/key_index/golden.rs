@@ -1,5 +1,5 @@
-//! Pins the key index. The files in `tests/golden/key_index/` were written from the tables in `docs/formats/disk-format.md`, not by
-//! this code.
+//! Pins the key index. The files in `tests/golden/key_index/` were written from the tables in
+//! `docs/formats/disk-format.md`, not by this code.
 
 use bytes::Bytes;
 use thalweg_storage::KeyRun;

@@ -1,8 +1,10 @@
-//! Random histories with transactions, rolls, truncations, retention, compaction, kills and power failures. The indexer
-//! takes some steps in between, and its files are damaged or replaced by earlier versions. After each step, searches with
-//! random filters, ranges and limits must equal a plain scan. Each history ends with damage to a segment.
+//! Random histories with transactions, rolls, truncations, retention, compaction, kills and power
+//! failures. The indexer takes some steps in between, and its files are damaged or replaced by
+//! earlier versions. After each step, searches with random filters, ranges and limits must equal a
+//! plain scan. Each history ends with damage to a segment.
 //!
-//! `SEED=7 cargo test -p thalweg-storage --test storage key_index::model` replays one seed, `N=…` sets the number of seeds.
+//! `SEED=7 cargo test -p thalweg-storage --test storage key_index::model` replays one seed, `N=…`
+//! sets the number of seeds.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -115,7 +117,8 @@ impl World<'_> {
         log.append(&batch, epoch, NOW).unwrap();
     }
 
-    /// Commits all records and takes some steps, sometimes up to a power failure in the middle of a write.
+    /// Commits all records and takes some steps, sometimes up to a power failure in the middle of a
+    /// write.
     fn index(&mut self) {
         self.bench.checkpoint();
         let (reader, disk) = (self.bench.reader(), self.bench.disk.clone());

@@ -1,4 +1,5 @@
-//! The indexer runs on its own thread, as in a broker, while the log is rolled, truncated, compacted and shortened.
+//! The indexer runs on its own thread, as in a broker, while the log is rolled, truncated,
+//! compacted and shortened.
 //!
 //! A seed fixes the changes of the log, but not their order relative to the steps of the indexer.
 

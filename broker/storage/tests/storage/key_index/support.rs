@@ -56,7 +56,8 @@ pub(super) fn overwrite(disk: &SimDisk, path: &Path, bytes: &[u8]) {
     disk.create(path).unwrap().write_at(0, &[bytes]).unwrap();
 }
 
-/// The matches that a consumer gets, newest first, and the offsets that it cannot read, rising. Ignores the limits.
+/// The matches that a consumer gets, newest first, and the offsets that it cannot read, rising.
+/// Ignores the limits.
 pub(super) fn plain_scan(
     reader: &LogReader,
     request: &SearchRequest<'_>,

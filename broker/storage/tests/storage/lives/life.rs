@@ -12,8 +12,9 @@ use super::machine::Machine;
 use super::seen::Counts;
 use super::verdict::Verdict;
 
-/// The length of lives and the probability of planned faults, in percent. The values are cumulative: the first fault
-/// happens below the first number, the second one from there to the second number, and so on.
+/// The length of lives and the probability of planned faults, in percent. The values are
+/// cumulative: the first fault happens below the first number, the second one from there to the
+/// second number, and so on.
 #[derive(Debug)]
 pub(crate) struct Odds {
     /// The number of the sync or write that fails, counted from the start of a life.
@@ -24,7 +25,8 @@ pub(crate) struct Odds {
     pub(crate) fail_write: u8,
     /// The number of steps in a random life.
     pub(crate) steps: Range<u32>,
-    /// The number of steps in a life that is crashed at every sync in turn, and of the short life after it.
+    /// The number of steps in a life that is crashed at every sync in turn, and of the short life
+    /// after it.
     pub(crate) steps_at_every_sync: u32,
     pub(crate) steps_afterwards: u32,
 }
@@ -55,7 +57,8 @@ pub(crate) trait Life: Sized {
     fn note_failed_start(&mut self) {}
     /// Called with the reason why a life ended.
     fn note_stop(&mut self) {}
-    /// Called after a kill. `is_whole` says whether the page cache was intact, or had lost the data of a failed sync.
+    /// Called after a kill. `is_whole` says whether the page cache was intact, or had lost the data
+    /// of a failed sync.
     fn note_kill(&mut self, is_whole: bool);
 
     fn disk(&self) -> &SimDisk {

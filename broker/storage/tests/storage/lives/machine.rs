@@ -1,4 +1,5 @@
-//! The simulated machine of a broker: its disk, clock and random numbers, and the log directory while it is open.
+//! The simulated machine of a broker: its disk, clock and random numbers, and the log directory
+//! while it is open.
 
 use std::env;
 use std::io;
@@ -97,7 +98,8 @@ impl<S: Default> Machine<S> {
     }
 }
 
-/// Syncs the first log of a round as the flusher does. A frame of the journal also takes the tails of the other logs.
+/// Syncs the first log of a round as the flusher does. A frame of the journal also takes the tails
+/// of the other logs.
 pub(crate) fn sync_first(round: &[LogReader]) -> io::Result<Offset> {
     match sync_by_journal(round[0].dir(), round.iter()).as_deref() {
         Ok([Some(end), ..]) => Ok(*end),

@@ -1,7 +1,8 @@
 //! Lives of a log on the simulated disk: the common part of the crash tests.
 //!
-//! Owns how a world is started, crashed, killed and stopped, the times of power failures, the number of lives, and the
-//! check that all events happened. Each world defines its own steps and conditions.
+//! Owns how a world is started, crashed, killed and stopped, the times of power failures, the
+//! number of lives, and the check that all events happened. Each world defines its own steps and
+//! conditions.
 
 mod life;
 mod machine;

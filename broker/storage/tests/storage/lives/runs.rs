@@ -32,8 +32,9 @@ impl<S: Counts> Total<S> {
         self.wanted.is_none_or(|wanted| self.stats.crashes >= wanted)
     }
 
-    /// Fails if an event never happened, except for those in `never`, because the run then proves nothing about it. A
-    /// single seed has too few crashes for all events. Returns whether there were enough.
+    /// Fails if an event never happened, except for those in `never`, because the run then proves
+    /// nothing about it. A single seed has too few crashes for all events. Returns whether there
+    /// were enough.
     pub(crate) fn assert_not_vacuous(&self, never: &[&str]) -> bool {
         if self.wanted.is_none_or(|wanted| wanted < 1_000) {
             return false;
@@ -71,7 +72,8 @@ pub(crate) fn random_lives<W: Life>() -> Total<W::Seen> {
     }
 }
 
-/// Runs the same life once for each of its syncs, with a power failure at that sync; seed after seed.
+/// Runs the same life once for each of its syncs, with a power failure at that sync; seed after
+/// seed.
 pub(crate) fn a_crash_at_every_sync<W: Life>() -> Total<W::Seen> {
     let mut total = Total::new(wanted());
     let mut seed = number("SEED").unwrap_or(1);

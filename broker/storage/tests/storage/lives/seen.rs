@@ -1,4 +1,5 @@
-//! Counters of events in a run, besides the disk's own faults, so that a run without some event fails.
+//! Counters of events in a run, besides the disk's own faults, so that a run without some event
+//! fails.
 
 use std::fmt::Debug;
 use std::ops::AddAssign;

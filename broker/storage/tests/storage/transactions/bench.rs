@@ -1,4 +1,5 @@
-//! A log on a simulated disk, and short forms of what producers, coordinators and consumers do with it.
+//! A log on a simulated disk, and short forms of what producers, coordinators and consumers do with
+//! it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -113,7 +114,8 @@ impl Bench {
         self.reader().last_stable_offset(Offset::new(high_watermark)).get()
     }
 
-    /// The base offsets of the batches that a consumer with `read_committed` gets, if the whole log is committed.
+    /// The base offsets of the batches that a consumer with `read_committed` gets, if the whole log
+    /// is committed.
     pub(crate) fn committed(&self, from: i64) -> Result<Vec<i64>, ReadError> {
         let reader = self.reader();
         let (mut at, end) = (Offset::new(from), reader.last_stable_offset(reader.log_end()));

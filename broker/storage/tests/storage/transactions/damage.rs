@@ -1,4 +1,5 @@
-//! Damaged markers, and aborted indexes that are not in memory: no aborted record may reach a reader.
+//! Damaged markers, and aborted indexes that are not in memory: no aborted record may reach a
+//! reader.
 
 use std::cell::RefCell;
 
@@ -10,8 +11,8 @@ use thalweg_storage::{FileKind, Log, ReadError, repair};
 
 use super::bench::{Bench, NOW, pair, permitted, plain};
 
-/// A plain batch, an aborted one at offset 1, and a committed one at 3. Also returns the byte that tells the abort marker
-/// from a commit marker.
+/// A plain batch, an aborted one at offset 1, and a committed one at 3. Also returns the byte that
+/// tells the abort marker from a commit marker.
 fn aborted_then_committed() -> (Bench, usize) {
     let mut bench = Bench::new();
     bench.store(&plain(pair(2, 0), 0));

@@ -1,7 +1,8 @@
 //! Pins the files of a log with transactions: the aborted index, and the rows of a snapshot.
 //!
-//! The files in `tests/golden/transactions/` were written from the tables in `docs/formats/disk-format.md`, not by this code.
-//! Those in `tagged/` are the current files; the others are those of release 0.3.0.
+//! The files in `tests/golden/transactions/` were written from the tables in
+//! `docs/formats/disk-format.md`, not by this code. Those in `tagged/` are the current files; the
+//! others are those of release 0.3.0.
 
 use std::fs;
 use std::path::Path;

@@ -74,7 +74,8 @@ impl Replay {
         open.chain(ended.map(|it| it.first)).fold(high_watermark, i64::min)
     }
 
-    /// Producer and first offset of the aborts that overlap the offsets from `from` to `next`, by first offset.
+    /// Producer and first offset of the aborts that overlap the offsets from `from` to `next`, by
+    /// first offset.
     pub(super) fn aborted(&self, from: i64, next: i64) -> Vec<(i64, i64)> {
         let aborts = self.ended.iter().filter(|it| it.outcome == Marker::Abort);
         let overlapping = aborts.filter(|it| it.first < next && it.marker >= from);

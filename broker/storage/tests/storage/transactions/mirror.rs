@@ -154,8 +154,9 @@ fn truncated_seal_brings_the_producers_back() {
     assert_eq!(it.known(), (0, None));
 }
 
-/// A replica may delete records, or start over, while the seal after them is uncommitted. If it forgot the open transaction,
-/// it would append the gap without a seal once it leads, and the transaction would stay open on the other replicas.
+/// A replica may delete records, or start over, while the seal after them is uncommitted. If it
+/// forgot the open transaction, it would append the gap without a seal once it leads, and the
+/// transaction would stay open on the other replicas.
 #[test]
 fn truncated_seal_brings_a_deleted_transaction_back() {
     let open_transactions = |starts_over: bool| {

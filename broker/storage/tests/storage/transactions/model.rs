@@ -1,9 +1,9 @@
-//! Random transactions of four producers, with rolls, truncations, deletions, lost index files, copies to a new replica,
-//! kills, and power failures that also hit in the middle of these. After each step, producers, last stable offset and
-//! aborted lists must equal those of a full replay.
+//! Random transactions of four producers, with rolls, truncations, deletions, lost index files,
+//! copies to a new replica, kills, and power failures that also hit in the middle of these. After
+//! each step, producers, last stable offset and aborted lists must equal those of a full replay.
 //!
-//! `SEED=7 cargo test -p thalweg-storage --test storage transactions::model` replays one seed, `N=…` sets the number of
-//! seeds.
+//! `SEED=7 cargo test -p thalweg-storage --test storage transactions::model` replays one seed,
+//! `N=…` sets the number of seeds.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -143,7 +143,8 @@ impl World<'_> {
 
     /// Continues with a new replica.
     fn hand_over(&mut self) {
-        // A power failure may have brought back deleted segments, but not the snapshot at their start.
+        // A power failure may have brought back deleted segments, but not the snapshot at their
+        // start.
         self.bench.log().delete_below(self.deleted_below).unwrap();
         let (mut follower, start) = (self.bench.started_over(), self.bench.reader().local_start());
         check_producers(follower.log(), &Replay::of(&self.history, start.get()));
@@ -178,8 +179,9 @@ impl World<'_> {
         }
     }
 
-    /// The first readable batch of each aborted transaction that has one, with its producer. An index that was rebuilt after
-    /// an interrupted deletion does not know where a transaction began in the deleted records.
+    /// The first readable batch of each aborted transaction that has one, with its producer. An
+    /// index that was rebuilt after an interrupted deletion does not know where a transaction began
+    /// in the deleted records.
     fn within(
         &self,
         readable: &Range<i64>,

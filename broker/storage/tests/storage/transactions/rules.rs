@@ -215,7 +215,8 @@ fn replica_that_starts_over_knows_the_transactions() {
     assert!(matches!(error, SequenceError::OutdatedPermit { .. }), "{error}");
 }
 
-/// Otherwise the replica would list the transaction with the epoch of the marker, and could never abort it as an orphan.
+/// Otherwise the replica would list the transaction with the epoch of the marker, and could never
+/// abort it as an orphan.
 #[test]
 fn replica_starts_over_inside_a_first_batch() {
     let mut leader = Bench::new();

@@ -200,7 +200,8 @@ pub(super) fn by_topic(partitions: &[TopicPartition]) -> Vec<GroupPartitions> {
     topics
 }
 
-/// All assigned partitions. A topic without a name is being deleted, or the user has lost the right to describe it.
+/// All assigned partitions. A topic without a name is being deleted, or the user has lost the right
+/// to describe it.
 fn targets(topics: Vec<AssignedTopic>) -> Vec<Target> {
     let mut targets = Vec::new();
     for topic in topics {

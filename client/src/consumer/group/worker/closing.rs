@@ -79,7 +79,8 @@ impl Worker {
         }
         let then = Then::End { for_good, reply };
         match &mut self.closing {
-            // A temporary leave already commits the last records, and the caller needs that outcome.
+            // A temporary leave already commits the last records, and the caller needs that
+            // outcome.
             Some(closing) => closing.then = then,
             None => self.begin_closing(then, items),
         }
@@ -200,7 +201,8 @@ impl Worker {
         {
             let _ = reply.send(closing.outcome);
         }
-        // A command that is being added just now would otherwise outlive the task, and its caller would wait forever.
+        // A command that is being added just now would otherwise outlive the task, and its caller
+        // would wait forever.
         self.commands.close();
         while self.commands.recv().await.is_some() {}
     }

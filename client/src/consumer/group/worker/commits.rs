@@ -139,8 +139,8 @@ impl Commits {
         }
     }
 
-    /// Takes the outcome of the commit on closing, if known. A commit from before `since` belongs to
-    /// an earlier, temporary leave.
+    /// Takes the outcome of the commit on closing, if known. A commit from before `since` belongs
+    /// to an earlier, temporary leave.
     pub(super) fn take_closed(&mut self, since: Instant) -> Option<Result<(), CommitError>> {
         let (started_at, outcome) = self.closed.take()?;
         (started_at >= since).then_some(outcome)

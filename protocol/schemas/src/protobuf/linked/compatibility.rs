@@ -207,8 +207,8 @@ impl Comparison<'_> {
         }
     }
 
-    /// A reader keeps only the last field of a `oneof`, so it must not join fields that a writer may
-    /// set together.
+    /// A reader keeps only the last field of a `oneof`, so it must not join fields that a writer
+    /// may set together.
     fn joined_oneofs(&mut self, read: &Message, written: &Message) {
         let existing = oneof_names(written);
         let mut sources = HashMap::new();

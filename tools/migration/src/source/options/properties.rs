@@ -146,7 +146,8 @@ impl Entry {
         word.trim().trim_matches(QUOTES).to_ascii_uppercase().replace('_', "-")
     }
 
-    /// A relative path starts in the working folder, as in Kafka's clients, or else beside the file.
+    /// A relative path starts in the working folder, as in Kafka's clients, or else beside the
+    /// file.
     pub(super) fn path(&self) -> PathBuf {
         let path = PathBuf::from(self.text());
         match &self.0.origin {

@@ -5,8 +5,8 @@ fn per_second(records: i64) -> Rate {
     Rate::of(records, Duration::from_secs(1))
 }
 
-/// A stable group with one member, whose lag grows. Each partition is given by its lag and its writes per second, and has
-/// old timestamps.
+/// A stable group with one member, whose lag grows. Each partition is given by its lag and its
+/// writes per second, and has old timestamps.
 fn group(partitions: &[(i64, i64)]) -> Group {
     let followed = |(partition, &(lag, writes))| Followed {
         topic: "events".to_owned(),
@@ -126,7 +126,8 @@ fn trouble_sorts_by_severity_and_then_by_records() {
     assert!(sorted.map(|it| Diagnosed::of(it).trouble()).is_sorted_by(|a, b| a < b));
 }
 
-/// A queue with one member, and with these ready, locked, delayed, waiting and dead records in its second partition.
+/// A queue with one member, and with these ready, locked, delayed, waiting and dead records in its
+/// second partition.
 fn queue([ready, locked, delayed, waiting, dead]: [u64; 5]) -> Group {
     let records = QueueRecords { ready, locked, delayed, waiting, dead };
     let mut group = group(&[(0, 0), (records.counts().iter().sum::<u64>().cast_signed(), 0)]);

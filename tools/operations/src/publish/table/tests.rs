@@ -2,7 +2,8 @@ use std::io::BufReader;
 
 use super::*;
 
-/// The rows as `LINE JSON`, and then the warnings. The result must not depend on the size of the reads.
+/// The rows as `LINE JSON`, and then the warnings. The result must not depend on the size of the
+/// reads.
 fn read(text: impl AsRef<[u8]>, options: &CsvOptions) -> Result<Vec<String>, String> {
     let read = |capacity| -> io::Result<Vec<String>> {
         let mut table = Table::open(BufReader::with_capacity(capacity, text.as_ref()), options)?;

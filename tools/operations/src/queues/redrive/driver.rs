@@ -44,7 +44,8 @@ pub struct RedriveProgress {
     pub total: u64,
 }
 
-/// A whole redrive without progress; a dry run unless `execute` is true. The letters must fit into the `budget`.
+/// A whole redrive without progress; a dry run unless `execute` is true. The letters must fit into
+/// the `budget`.
 pub async fn redrive(
     client: &Client,
     group: &str,
@@ -127,7 +128,8 @@ impl Redrive {
         for (source, mut entries) in letters.entries {
             plan::prepare(&mut entries, &letters.read_starts);
             redrive.report.jobs += entries.len() as u64;
-            // A topic that is not listed may only be hidden. Its leader then names the missing right.
+            // A topic that is not listed may only be hidden. Its leader then names the missing
+            // right.
             if redrive.sources.all.contains(&source) || redrive.sources.hidden_topics > 0 {
                 redrive.pending.insert(source, entries.into());
                 continue;
@@ -139,7 +141,8 @@ impl Redrive {
         redrive
     }
 
-    /// Sends the letters. If the future is dropped, [`Self::finish`] still reports the answers so far.
+    /// Sends the letters. If the future is dropped, [`Self::finish`] still reports the answers so
+    /// far.
     pub async fn execute(&mut self, admin: &Admin, mut progress: impl FnMut(RedriveProgress)) {
         self.report.executed = true;
         let total = self.pending_count();
@@ -217,7 +220,8 @@ impl Redrive {
         self.stranded.entry(stranding).or_default().push(entry.letter);
     }
 
-    /// The report of a dry run, unless [`Self::execute`] was called. Fails if there is nothing to report but an error.
+    /// The report of a dry run, unless [`Self::execute`] was called. Fails if there is nothing to
+    /// report but an error.
     pub fn finish(self) -> Result<RedriveReport, Failure> {
         let remaining = self.pending_count() + self.still_dead;
         let is_interrupted = self.report.executed && self.sendable().next().is_some();

@@ -1,7 +1,8 @@
 //! Runs the jobs of dead letters again.
 //!
-//! Reads the letters, keeps one for each record, and sends them to the leaders of their jobs. Never publishes a record. The
-//! leaders remember the letters that they have dealt with, so a redrive can be interrupted and repeated.
+//! Reads the letters, keeps one for each record, and sends them to the leaders of their jobs. Never
+//! publishes a record. The leaders remember the letters that they have dealt with, so a redrive can
+//! be interrupted and repeated.
 
 mod driver;
 mod plan;

@@ -1,4 +1,5 @@
-//! Decides which letters of one partition's jobs are sent, in which order, and which other letters each of them covers.
+//! Decides which letters of one partition's jobs are sent, in which order, and which other letters
+//! each of them covers.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU64;

@@ -10,7 +10,8 @@ use crate::values::{self, count, shell_word};
 
 const FORGOTTEN: &str = "the queue has forgotten its earlier redrives, for example by a reset, so a job could run twice";
 
-/// The result of a redrive. Each of its `jobs` is counted in `redriven`, `repeated`, `unfinished`, `stranded` or `remaining`.
+/// The result of a redrive. Each of its `jobs` is counted in `redriven`, `repeated`, `unfinished`,
+/// `stranded` or `remaining`.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct RedriveReport {
     pub group: String,

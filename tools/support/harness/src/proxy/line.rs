@@ -1,4 +1,5 @@
-//! Forwards one connection to a broker: the native protocol frame by frame, and any other protocol as it arrives.
+//! Forwards one connection to a broker: the native protocol frame by frame, and any other protocol
+//! as it arrives.
 
 use std::collections::HashSet;
 use std::io;
@@ -84,7 +85,8 @@ impl Line {
         let requests = async {
             loop {
                 let read = receive(&mut from_caller, is_native).await;
-                // An isolated peer must not learn that the other side has closed the connection, either.
+                // An isolated peer must not learn that the other side has closed the connection,
+                // either.
                 self.wait_until(Self::takes_requests).await?;
                 let request = read?;
                 if is_native && request.get(4..6) == Some(&PRODUCE[..]) {
@@ -156,12 +158,14 @@ impl Line {
         is_blocked && state.shut_out.contains(&(self.caller(state), broker))
     }
 
-    /// The side that opened the connection. Looked up on demand, because the process of a starting broker is not known yet.
+    /// The side that opened the connection. Looked up on demand, because the process of a starting
+    /// broker is not known yet.
     fn caller(&self, state: &State) -> Peer {
         *self.caller.get_or_init(|| {
             let pids: Vec<u32> = state.brokers.iter().flatten().map(|it| it.pid).collect();
             let (from, to) = (self.from.port(), self.port.reserved.socket_address().port());
-            // The lookup can take 100 ms, and must not hold up the connections between healthy brokers.
+            // The lookup can take 100 ms, and must not hold up the connections between healthy
+            // brokers.
             let pid = block_in_place(|| process_of_connection(from, to, &pids));
             let index =
                 state.brokers.iter().position(|it| it.is_some_and(|it| Some(it.pid) == pid));

@@ -53,12 +53,14 @@ impl Network {
         self.ports[index].reserved.address.clone()
     }
 
-    /// All addresses, separated by commas, so that a client finds the cluster even if some brokers are down.
+    /// All addresses, separated by commas, so that a client finds the cluster even if some brokers
+    /// are down.
     pub fn addresses(&self) -> String {
         (0..self.ports.len()).map(|index| self.address(index)).collect::<Vec<_>>().join(",")
     }
 
-    /// Sets the process of a broker, or `None` when it has ended. Data that the old process has not delivered is dropped.
+    /// Sets the process of a broker, or `None` when it has ended. Data that the old process has not
+    /// delivered is dropped.
     pub fn set(&self, index: usize, broker: Option<Backend>) {
         self.state.send_modify(|state| state.brokers[index] = broker);
     }
@@ -78,14 +80,16 @@ impl Network {
         self.block(&others.flat_map(|other| [(alone, other), (other, alone)]).collect::<Vec<_>>());
     }
 
-    /// Blocks a broker's port for these callers, as a firewall does. Its own connections work. [`Self::block`] ends this.
+    /// Blocks a broker's port for these callers, as a firewall does. Its own connections work.
+    /// [`Self::block`] ends this.
     pub fn block_port(&self, index: usize, callers: &[Peer]) {
         let shut_out = callers.iter().map(|caller| (*caller, Peer::Broker(index)));
         self.state.send_modify(|state| state.shut_out = shut_out.collect());
     }
 
-    /// Adds TLS to the connections of plain native clients. Only in those can a proxy find the acknowledgements of brokers
-    /// that require TLS. Connections that have TLS already pass unchanged.
+    /// Adds TLS to the connections of plain native clients. Only in those can a proxy find the
+    /// acknowledgements of brokers that require TLS. Connections that have TLS already pass
+    /// unchanged.
     pub fn add_tls(&self, config: Arc<ClientConfig>) {
         self.state.send_modify(|state| state.tls = Some(config));
     }
@@ -118,7 +122,8 @@ async fn serve(port: Arc<Port>, mut state: watch::Receiver<State>) {
         let Some(broker) = running.ok().and_then(|state| state.brokers[port.index]) else {
             return;
         };
-        // A child process that is being started holds a copy of the former listener until it runs its program.
+        // A child process that is being started holds a copy of the former listener until it runs
+        // its program.
         let Ok(listener) = listen(port.reserved.socket_address()) else {
             tokio::time::sleep(LISTEN_PAUSE).await;
             continue;

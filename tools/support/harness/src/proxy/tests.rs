@@ -11,7 +11,8 @@ use crate::poll::poll;
 
 const DEADLINE: Duration = Duration::from_mins(1);
 
-/// Starts a stand-in for the only broker, and returns both ends of a connection to it that began with these bytes.
+/// Starts a stand-in for the only broker, and returns both ends of a connection to it that began
+/// with these bytes.
 async fn connect(network: &Network, first: [u8; 6]) -> (TcpStream, TcpStream) {
     let broker = TcpListener::bind("127.0.0.1:0").await.unwrap();
     network.set(0, Some(Backend { pid: 0, address: broker.local_addr().unwrap() }));

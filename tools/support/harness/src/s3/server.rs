@@ -1,4 +1,5 @@
-//! The connections and the faults of the mock. Each connection has a thread, so the mock needs no runtime.
+//! The connections and the faults of the mock. Each connection has a thread, so the mock needs no
+//! runtime.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Read};
@@ -30,8 +31,8 @@ pub enum Fault {
     Full,
     /// As with Object Lock and a policy: a write needs a checksum, and catalogs cannot be deleted.
     Locked,
-    /// As behind a strict network and policy: a request needs the form for a proxy and the bucket in its host name, and a
-    /// write must ask for encryption.
+    /// As behind a strict network and policy: a request needs the form for a proxy and the bucket
+    /// in its host name, and a write must ask for encryption.
     Strict,
 }
 
@@ -92,8 +93,9 @@ impl S3Mock {
         self.shared.change(|state| state.delay = delay);
     }
 
-    /// The number of requests with this method, including those that met a fault. Listings count as `LIST`, and
-    /// those of a partition's folder also as `LIST_PARTITION`, with all their pages as one. `BYTES` counts the received bytes.
+    /// The number of requests with this method, including those that met a fault. Listings count as
+    /// `LIST`, and those of a partition's folder also as `LIST_PARTITION`, with all their pages as
+    /// one. `BYTES` counts the received bytes.
     pub fn requests(&self, method: &str) -> u64 {
         self.shared.state().requests.get(method).copied().unwrap_or(0)
     }

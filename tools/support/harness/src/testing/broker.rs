@@ -73,7 +73,8 @@ impl Broker {
         Self { defect: defect.map(|(_, name)| (*name).to_owned()), ports: Some(ports), ..started }
     }
 
-    /// Starts a broker on any ports through a command that runs the binary, such as a shell. Its log is next to `log`.
+    /// Starts a broker on any ports through a command that runs the binary, such as a shell. Its
+    /// log is next to `log`.
     pub fn start_through(command: &mut Command, data: &Path, log: &Path) -> Self {
         process::serve(command, data, ANY_PORT, ANY_PORT, &[FREE_BYTES_MIN]);
         Self::spawn(command, log)
@@ -86,7 +87,8 @@ impl Broker {
         broker
     }
 
-    /// Starts a broker with this command. Its addresses are empty until [`Self::wait_until_ready`] returns.
+    /// Starts a broker with this command. Its addresses are empty until [`Self::wait_until_ready`]
+    /// returns.
     pub fn launch(command: &mut Command, data: &Path) -> Self {
         let (process, announcement) =
             process::launch(command, &data.with_extension("broker.log")).unwrap();
@@ -109,7 +111,8 @@ impl Broker {
         std::fs::read_to_string(self.data.with_extension("broker.log")).unwrap()
     }
 
-    /// Waits until the broker's log contains this text. The log is written in the background, so the text may appear late.
+    /// Waits until the broker's log contains this text. The log is written in the background, so
+    /// the text may appear late.
     pub fn log_until(&self, text: &str) {
         until_blocking(&format!("the log contains {text:?}"), || {
             let log = self.log();

@@ -11,7 +11,8 @@ use serde_json::Value;
 use super::wait::DEADLINE;
 use crate::process;
 
-/// The path of a program that Cargo has built before the tests, such as `thalweg` or `examples/admin`.
+/// The path of a program that Cargo has built before the tests, such as `thalweg` or
+/// `examples/admin`.
 pub fn built(name: &str) -> PathBuf {
     let test = std::env::current_exe().unwrap();
     let program = test.ancestors().nth(2).unwrap().join(name);
@@ -21,8 +22,8 @@ pub fn built(name: &str) -> PathBuf {
 
 /// The built binary, without environment variables that could change its behaviour.
 ///
-/// Its clusters start with the balancer off, so that replicas and leaders stay where a test expects them. Moves and drains still
-/// work, and the setting `initial_balance=on` overrides this.
+/// Its clusters start with the balancer off, so that replicas and leaders stay where a test expects
+/// them. Moves and drains still work, and the setting `initial_balance=on` overrides this.
 pub fn thalweg() -> Command {
     let mut command = program(&built("thalweg"));
     command.env("THALWEG_INITIAL_BALANCE", "off");

@@ -6,8 +6,8 @@ use thalweg_storage::fs::sim::SimDisk;
 
 use super::wait::DEADLINE;
 
-/// Blocks a thread in the middle of a sync, or before a write or read, while it is closed. Opens when it is dropped, so that a
-/// failing test leaves no blocked thread.
+/// Blocks a thread in the middle of a sync, or before a write or read, while it is closed. Opens
+/// when it is dropped, so that a failing test leaves no blocked thread.
 pub struct Gate(Arc<Shared>);
 
 #[derive(Default)]
@@ -19,13 +19,15 @@ struct Shared {
 #[derive(Default)]
 struct State {
     is_closed: bool,
-    /// The number of syncs that arrived while the gate was closed, and the number of these that may continue.
+    /// The number of syncs that arrived while the gate was closed, and the number of these that may
+    /// continue.
     blocked: usize,
     released: usize,
 }
 
 impl Gate {
-    /// Blocks only syncs on the thread with this name. Others, for example of checkpoints, continue.
+    /// Blocks only syncs on the thread with this name. Others, for example of checkpoints,
+    /// continue.
     pub fn before(thread: &'static str, disk: &SimDisk) -> Self {
         let (gate, hook) = Self::for_thread(thread);
         disk.during_sync(hook);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 fn workspace() -> &'static Path {
     let own = Path::new(env!("CARGO_MANIFEST_DIR"));
-    // `fuzz/` compiles this file, too.
+    // `tools/support/fuzz/` compiles this file, too.
     let mut folders = own.ancestors();
     folders.find(|it| it.join("protocol").is_dir()).expect("the package lies in the workspace")
 }

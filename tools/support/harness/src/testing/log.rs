@@ -1,7 +1,8 @@
 //! Captures what the code under test logs.
 //!
-//! All tests of a process share one subscriber. A subscriber for a single thread does not work: `tracing` asks only the thread
-//! that reaches a log statement first whether the statement is wanted, and keeps that answer for all threads.
+//! All tests of a process share one subscriber. A subscriber for a single thread does not work:
+//! `tracing` asks only the thread that reaches a log statement first whether the statement is
+//! wanted, and keeps that answer for all threads.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, Once, Weak};

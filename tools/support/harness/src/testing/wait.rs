@@ -9,14 +9,16 @@ use super::environment::runtime;
 use crate::http;
 use crate::poll::{pause_after, poll};
 
-/// The timeout for conditions and other processes, long enough for very busy machines: on two cores with eighteen busy threads,
-/// `promtool` took more than a minute to test the alerts.
+/// The timeout for conditions and other processes, long enough for very busy machines: on two cores
+/// with eighteen busy threads, `promtool` took more than a minute to test the alerts.
 pub const DEADLINE: Duration = Duration::from_mins(4);
 
-/// The timeout for one step in the test's own process. Shorter than the long polls and sessions that a step must not wait for.
+/// The timeout for one step in the test's own process. Shorter than the long polls and sessions
+/// that a step must not wait for.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The result of one check of a condition: `true`, `Some` and `Ok` end the wait. The last `Err` explains a timeout.
+/// The result of one check of a condition: `true`, `Some` and `Ok` end the wait. The last `Err`
+/// explains a timeout.
 pub trait Observation {
     type Found;
 
@@ -49,7 +51,8 @@ impl<T, E: Debug> Observation for Result<T, E> {
 
 /// Waits until the condition holds, which `what` describes in the failure.
 pub async fn until<O: Observation>(what: &str, mut check: impl FnMut() -> O) -> O::Found {
-    // Not built on `until_async`: the compiler cannot prove that the future of an async closure is `Send`.
+    // Not built on `until_async`: the compiler cannot prove that the future of an async closure is
+    // `Send`.
     let began = Instant::now();
     loop {
         let pause = match check().found() {

@@ -1,6 +1,8 @@
-//! Checks that the manual has a row for each pair of features, and that the tests in those rows exist.
+//! Checks that the manual has a row for each pair of features, and that the tests in those rows
+//! exist.
 //!
-//! The page has a section for each feature, whose rows begin with the other feature and end with the names of tests.
+//! The page has a section for each feature, whose rows begin with the other feature and end with
+//! the names of tests.
 
 use std::collections::HashSet;
 

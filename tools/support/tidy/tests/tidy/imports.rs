@@ -7,7 +7,8 @@ use syn::{ItemMod, ItemUse, UseTree, Visibility};
 
 use crate::source::Source;
 
-/// The names in the path of a module or an item. An absolute path starts with the folder of its crate.
+/// The names in the path of a module or an item. An absolute path starts with the folder of its
+/// crate.
 type Path = Vec<String>;
 
 /// The files that each file uses. Tests, re-exports and the arguments of macros do not count.

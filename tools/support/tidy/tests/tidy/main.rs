@@ -1,8 +1,9 @@
 //! Checks coding rules that the compiler does not check, by searching the source text.
 //!
-//! The rules concern the order of dependencies between packages, modules and files, the content of `mod.rs` files, the length
-//! of test names, the first words of comments, the place of `unsafe`, and the lints of packages with unsafe code. Each rule is a
-//! function that returns a list of complaints. A test for each rule checks that it finds a violation.
+//! The rules concern the order of dependencies between packages, modules and files, the content of
+//! `mod.rs` files, the length of test names, the first words of comments, the place of `unsafe`,
+//! and the lints of packages with unsafe code. Each rule is a function that returns a list of
+//! complaints. A test for each rule checks that it finds a violation.
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod cycles;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// The folders of the packages, each with the packages that it may depend on, without their prefix `thalweg-`.
+/// The folders of the packages, each with the packages that it may depend on, without their prefix
+/// `thalweg-`.
 const ORDER: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("protocol/sasl", &["protocol"]),
@@ -87,7 +88,8 @@ fn forbidden(name: &str, manifest: &str, allowed: &[&str]) -> Vec<String> {
         .collect()
 }
 
-/// Finds packages with unsafe code whose lints differ from the workspace's in more than `unsafe_code`.
+/// Finds packages with unsafe code whose lints differ from the workspace's in more than
+/// `unsafe_code`.
 pub(crate) fn repeated_lints(root: &Path) -> Vec<String> {
     let read = |file: &str| fs::read_to_string(root.join(file)).expect("a manifest");
     let workspace = read("Cargo.toml");

@@ -1,4 +1,5 @@
-//! Checks the dependencies between modules, the content of `mod.rs` files, and the opening docs of files.
+//! Checks the dependencies between modules, the content of `mod.rs` files, and the opening docs of
+//! files.
 
 use crate::source::Source;
 
@@ -44,7 +45,8 @@ pub(crate) fn unread_packages(files: &[Source]) -> Vec<String> {
     unread.map(|(folder, _)| format!("no file of {folder} was read")).collect()
 }
 
-/// Finds frontends that name the metadata image. They get a `View` of it, which hides the topics that a caller may not see.
+/// Finds frontends that name the metadata image. They get a `View` of it, which hides the topics
+/// that a caller may not see.
 pub(crate) fn images_in_frontends(files: &[Source]) -> Vec<String> {
     let is_frontend =
         |file: &&Source| file.path.starts_with("broker/src/frontend/") && !file.is_test();

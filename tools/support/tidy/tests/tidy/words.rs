@@ -1,4 +1,5 @@
-//! Finds unsafe code outside of its one file, words that no file may contain, and comments that begin with a question word.
+//! Finds unsafe code outside of its one file, words that no file may contain, and comments that
+//! begin with a question word.
 
 use crate::source::Source;
 
@@ -24,7 +25,8 @@ pub(crate) fn misplaced_unsafe(files: &[Source]) -> Vec<String> {
     complaints
 }
 
-/// Registry hosts and machine-specific paths. They are concatenated here so that this file does not contain them.
+/// Registry hosts and machine-specific paths. They are concatenated here so that this file does not
+/// contain them.
 fn forbidden_places() -> Vec<String> {
     vec![
         ["crates", ".io"].concat(),

@@ -18,14 +18,16 @@ pub enum QueueAnomaly {
         /// The number of its deliveries.
         deliveries: usize,
     },
-    /// All earlier records of a key are finished, but neither this record nor a later one was ever delivered.
+    /// All earlier records of a key are finished, but neither this record nor a later one was ever
+    /// delivered.
     Starved {
         /// The record.
         at: RecordAt,
         /// The number of records that wait behind it.
         waiting: usize,
     },
-    /// A record was delivered after its acceptance, its rejection or the release of its last attempt was confirmed.
+    /// A record was delivered after its acceptance, its rejection or the release of its last
+    /// attempt was confirmed.
     Resurrected {
         /// The record.
         at: RecordAt,
@@ -71,7 +73,8 @@ pub enum QueueAnomaly {
         /// The time of the delivery.
         received: Duration,
     },
-    /// A record was delivered while a worker had the lock of that record, or with key order of a record with its key.
+    /// A record was delivered while a worker had the lock of that record, or with key order of a
+    /// record with its key.
     LockedTwice {
         /// The record.
         at: RecordAt,

@@ -37,7 +37,8 @@ pub struct SentVerdict {
     pub delay: Duration,
     /// The time of the first call.
     pub sent: Duration,
-    /// The result; a success has the time of its response. A lost lock is a failure only if no earlier call may have arrived.
+    /// The result; a success has the time of its response. A lost lock is a failure only if no
+    /// earlier call may have arrived.
     pub outcome: Outcome<Duration>,
 }
 
@@ -53,7 +54,8 @@ impl Attempt {
         Self { at, id, number, requested, received, held_until: received, verdict: None }
     }
 
-    /// Notes a new or a renewed lock: the time of the request, and the remaining time in its response.
+    /// Notes a new or a renewed lock: the time of the request, and the remaining time in its
+    /// response.
     pub fn lock(&mut self, requested: Duration, remaining: Duration) {
         self.held_until = self.held_until.max(requested.saturating_add(remaining));
     }

@@ -11,8 +11,8 @@ use super::record::RecordAt;
 
 /// Returns the anomalies in the history of a queue.
 ///
-/// The queue needs a dead-letter topic, and must not be reset. The history ends when the workers have had the time to finish
-/// every record.
+/// The queue needs a dead-letter topic, and must not be reset. The history ends when the workers
+/// have had the time to finish every record.
 ///
 /// ```
 /// use thalweg_test::history::{
@@ -89,7 +89,8 @@ fn check_locks(records: &[&Fate<'_>], found: &mut Vec<QueueAnomaly>) {
     }
 }
 
-/// A record of a key is delivered only after all earlier records may have been finished, and never after a later record.
+/// A record of a key is delivered only after all earlier records may have been finished, and never
+/// after a later record.
 fn check_order(records: &[&Fate<'_>], found: &mut Vec<QueueAnomaly>) {
     // The time until which an earlier record was certainly unfinished, and its offset.
     let mut blocked = (Duration::ZERO, 0);
@@ -107,7 +108,8 @@ fn check_order(records: &[&Fate<'_>], found: &mut Vec<QueueAnomaly>) {
     }
 }
 
-/// Returns the records of a key up to the last that was delivered. The others are reported together, or wait for these.
+/// Returns the records of a key up to the last that was delivered. The others are reported
+/// together, or wait for these.
 fn check_starvation<'a, 'b>(
     records: &'a [&'b Fate<'b>],
     found: &mut Vec<QueueAnomaly>,

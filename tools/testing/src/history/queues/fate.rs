@@ -19,7 +19,8 @@ pub(super) struct Fate<'a> {
 }
 
 impl Fate<'_> {
-    /// The earliest time at which the record may have been finished; `None` if it is certainly unfinished.
+    /// The earliest time at which the record may have been finished; `None` if it is certainly
+    /// unfinished.
     pub(super) fn finished(&self) -> Option<Duration> {
         if self.record.state != RecordState::Kept {
             return Some(Duration::ZERO);

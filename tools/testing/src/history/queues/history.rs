@@ -27,7 +27,8 @@ pub struct QueueHistory {
 pub struct DeadLetter {
     /// The position of the dead record.
     pub at: RecordAt,
-    /// The time since the start of the history before which the letter was not stored, such as its timestamp.
+    /// The time since the start of the history before which the letter was not stored, such as its
+    /// timestamp.
     pub written: Duration,
 }
 

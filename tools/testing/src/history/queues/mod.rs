@@ -1,4 +1,5 @@
-//! Judges a queue: each record is delivered until it is finished, never afterwards, and in the order of its key.
+//! Judges a queue: each record is delivered until it is finished, never afterwards, and in the
+//! order of its key.
 
 mod anomaly;
 mod attempt;

@@ -7,7 +7,8 @@ use std::time::Duration;
 use crate::history::anomaly::{Anomaly, Time};
 use crate::history::operation::{Reader, RecordId, TopicPartition};
 
-/// A violation of the guarantees in a history with transactions. A transaction is named by its index in the checked list.
+/// A violation of the guarantees in a history with transactions. A transaction is named by its
+/// index in the checked list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TransactionAnomaly {
@@ -49,7 +50,8 @@ pub enum TransactionAnomaly {
         /// Its first record.
         record: RecordId,
     },
-    /// Each of these transactions has read a record of the next, and the last has read a record of the first (G1c).
+    /// Each of these transactions has read a record of the next, and the last has read a record of
+    /// the first (G1c).
     ReadCycle {
         /// The transactions.
         transactions: Vec<usize>,
@@ -65,7 +67,8 @@ pub enum TransactionAnomaly {
         /// The transactions.
         transactions: [usize; 2],
     },
-    /// A transaction took effect, although no such transaction has processed an earlier record of its input.
+    /// A transaction took effect, although no such transaction has processed an earlier record of
+    /// its input.
     Unprocessed {
         /// The group.
         group: &'static str,

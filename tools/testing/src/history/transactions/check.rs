@@ -10,10 +10,12 @@ use crate::history::anomaly::{Anomaly, Evidence};
 use crate::history::check::{by_partition, check_partition};
 use crate::history::operation::Operation;
 
-/// Like [`check`](crate::history::check()), for a history in which some records belong to transactions.
+/// Like [`check`](crate::history::check()), for a history in which some records belong to
+/// transactions.
 ///
-/// All readers must read only committed records. The history ends when no transaction is open or ending any more: only then
-/// may a reader report the end of a log, and only then is each group's offset fetched for the last time.
+/// All readers must read only committed records. The history ends when no transaction is open or
+/// ending any more: only then may a reader report the end of a log, and only then is each group's
+/// offset fetched for the last time.
 pub fn check_transactions(
     history: &[Operation],
     transactions: &[Transaction],

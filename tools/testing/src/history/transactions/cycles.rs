@@ -1,4 +1,5 @@
-//! Finds transactions that have read each other's records. Cycles of writes are allowed: transactions may interleave.
+//! Finds transactions that have read each other's records. Cycles of writes are allowed:
+//! transactions may interleave.
 
 use std::collections::HashMap;
 
@@ -17,8 +18,8 @@ enum Visit {
     Done,
 }
 
-/// A depth-first search without recursion, because a chain of reads may be as long as the history. Each reported cycle
-/// leaves the search, so no transaction is visited or reported twice.
+/// A depth-first search without recursion, because a chain of reads may be as long as the history.
+/// Each reported cycle leaves the search, so no transaction is visited or reported twice.
 pub(super) fn check(
     transactions: &[Transaction],
     writers: &Writers,

@@ -1,4 +1,5 @@
-//! Compares the input of the transactions that took effect with the log and with the committed offsets.
+//! Compares the input of the transactions that took effect with the log and with the committed
+//! offsets.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
@@ -64,7 +65,8 @@ impl Progress {
         end
     }
 
-    /// Markers and aborted records also take offsets, so a gap counts only if a record in it was read.
+    /// Markers and aborted records also take offsets, so a gap counts only if a record in it was
+    /// read.
     fn check_gaps(&self, log: &Log, processed: i64, found: &mut Vec<TransactionAnomaly>) {
         let Self { group, partition, .. } = *self;
         let mut end = 0;
@@ -77,7 +79,8 @@ impl Progress {
         }
     }
 
-    /// Every fetched offset is the end of a transaction that is not aborted, and the last fetch includes all of them.
+    /// Every fetched offset is the end of a transaction that is not aborted, and the last fetch
+    /// includes all of them.
     fn check_offsets(
         &self,
         operations: &[&Operation],

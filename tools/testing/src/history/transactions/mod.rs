@@ -1,4 +1,5 @@
-//! Judges transactions: their records take effect together, only after a commit, and match the committed input offsets.
+//! Judges transactions: their records take effect together, only after a commit, and match the
+//! committed input offsets.
 
 mod anomaly;
 mod atomicity;

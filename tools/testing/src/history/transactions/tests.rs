@@ -12,7 +12,8 @@ fn record(number: u32) -> RecordId {
     RecordId { producer: 1, number }
 }
 
-/// Operations that follow each other. An output record's offset is its number, and its partition the number's last bit.
+/// Operations that follow each other. An output record's offset is its number, and its partition
+/// the number's last bit.
 #[derive(Default)]
 struct History {
     operations: Vec<Operation>,

@@ -19,10 +19,12 @@ pub struct Transaction {
     pub commit: Option<CommitRequest>,
 }
 
-/// The offsets of one partition that a transaction has processed. The transaction commits their end for the group.
+/// The offsets of one partition that a transaction has processed. The transaction commits their end
+/// for the group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Input {
-    /// The group. It begins at offset 0, and commits offsets of this partition only in transactions.
+    /// The group. It begins at offset 0, and commits offsets of this partition only in
+    /// transactions.
     pub group: &'static str,
     /// The partition.
     pub partition: TopicPartition,

@@ -1,4 +1,5 @@
-//! Logins at an OIDC provider, and the rights of a token's groups. The provider is a stand-in on loopback.
+//! Logins at an OIDC provider, and the rights of a token's groups. The provider is a stand-in on
+//! loopback.
 
 mod groups;
 mod logins;

@@ -1,4 +1,5 @@
-//! An OIDC provider without a login page. It checks the client's secret, the redirect and PKCE, and takes each grant once.
+//! An OIDC provider without a login page. It checks the client's secret, the redirect and PKCE, and
+//! takes each grant once.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -65,7 +66,8 @@ impl StandIn {
         self.runtime.take().unwrap();
     }
 
-    /// A broker that trusts this provider, with the topics `orders` and `salaries`. `analysts` may read `orders`.
+    /// A broker that trusts this provider, with the topics `orders` and `salaries`. `analysts` may
+    /// read `orders`.
     pub fn broker(&self) -> Secured {
         let folder = self.folder.path().display();
         let secured = Secured::start_with(&[
@@ -86,7 +88,8 @@ impl StandIn {
         self.state.token(changed)
     }
 
-    /// Stands for a person who logs in at `url`. Returns the path to which the browser is sent back.
+    /// Stands for a person who logs in at `url`. Returns the path to which the browser is sent
+    /// back.
     pub fn approve(&self, url: &str, mut claims: Value) -> String {
         let login = fields(url.strip_prefix(&format!("{}/login?", self.state.issuer)).unwrap());
         for (name, value) in

@@ -1,5 +1,5 @@
-//! The routes for records against broker processes. Their results are compared with those of the command line, and a refused
-//! request must leave its topic empty.
+//! The routes for records against broker processes. Their results are compared with those of the
+//! command line, and a refused request must leave its topic empty.
 
 mod find;
 mod follow;
@@ -16,7 +16,8 @@ const JSON: &str = "application/json";
 const LINES: &str = "application/x-ndjson";
 const BYTES: &str = "application/octet-stream";
 
-/// A record with markup, control characters, the syntax of events, bytes that are not UTF-8, and a 64-bit number.
+/// A record with markup, control characters, the syntax of events, bytes that are not UTF-8, and a
+/// 64-bit number.
 const AWKWARD: &str = r#"{"key_base64":"/wA8Yj4=","value":"<script>\r\n\nid: 9:9\n\u0000\u001b[2J 18446744073709551615","timestamp":1517443200000,"headers_base64":[["<h>\n","/w=="],["none",null]]}"#;
 
 /// A broker with the topic `events`.

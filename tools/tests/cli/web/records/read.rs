@@ -59,7 +59,8 @@ fn last_reaches_behind_an_aborted_end() {
     }
 }
 
-/// Regression: the records of all partitions that ended with a marker counted against the 16 MiB together.
+/// Regression: the records of all partitions that ended with a marker counted against the 16 MiB
+/// together.
 #[test]
 fn last_of_a_wide_transactional_topic_fits_its_memory() {
     let api = Api::start(32);
@@ -235,7 +236,8 @@ fn a_slow_reader_holds_bounded_memory() {
 #[ignore = "slow: fills the memory for the newest records"]
 fn stalled_readers_of_last_share_one_budget() {
     let api = Api::start(1);
-    // JSON has six bytes for each of these bytes, so that no socket's buffer takes a whole response.
+    // JSON has six bytes for each of these bytes, so that no socket's buffer takes a whole
+    // response.
     let body = format!("{}\n", "\u{1}".repeat(100_000)).repeat(150);
     api.publish("lines=true&format=bytes", BYTES, body).good();
     let open = || api.http.open("GET", "/v1/topics/events/records?last=150&follow=true", b"");

@@ -1,4 +1,5 @@
-//! The command line, the HTTP API, `top`, the console and the metrics agree on the trouble of a group.
+//! The command line, the HTTP API, `top`, the console and the metrics agree on the trouble of a
+//! group.
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -50,7 +51,8 @@ fn await_metric(http: &Http, name: &str, group: &str, value: i64) {
     until_blocking(&wanted, || http.get("/metrics").text().lines().any(|line| line == wanted));
 }
 
-/// Waits until every tool has this note about the only partition of the group `g`, and returns the group's page.
+/// Waits until every tool has this note about the only partition of the group `g`, and returns the
+/// group's page.
 fn await_note(broker: &Broker, http: &Http, note: &str) -> String {
     for command in ["group describe g", "top --once --interval 100ms"] {
         until_blocking(command, || line(broker, command).good().stdout.contains(note));

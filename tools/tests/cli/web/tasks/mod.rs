@@ -1,5 +1,5 @@
-//! The console's pages of topics, records and groups, over real sockets: each form does what it says, each shown command
-//! does the same, and hostile names and values stay text.
+//! The console's pages of topics, records and groups, over real sockets: each form does what it
+//! says, each shown command does the same, and hostile names and values stay text.
 
 mod access;
 mod diagnosis;

@@ -17,7 +17,8 @@ fn find(list: &Value, code: &str) -> Option<Value> {
     list.as_array().unwrap().iter().find(|entry| entry["code"] == code).cloned()
 }
 
-/// Waits until each view shows the entry in `list`, and returns it. The entry must not keep the broker from being stopped.
+/// Waits until each view shows the entry in `list`, and returns it. The entry must not keep the
+/// broker from being stopped.
 fn shown_everywhere(broker: &Broker, list: &str, code: &str) -> Value {
     let http = Http::of(broker);
     let json = |command: &str| line(broker, &format!("{command} --output json")).json();

@@ -36,7 +36,8 @@ fn started_on(broker_settings: &[&str], settings: &[(&str, &str)]) -> (TempDir, 
     (folder, broker, worker)
 }
 
-/// Waits for this status, with these ready, locked, delayed, waiting and dead records. Returns the description.
+/// Waits for this status, with these ready, locked, delayed, waiting and dead records. Returns the
+/// description.
 pub(super) fn await_status(broker: &Broker, status: &str, counts: [u64; 5]) -> Value {
     let [ready, locked, delayed, waiting, dead] = counts;
     let records = json!({ "ready": ready, "locked": locked, "delayed": delayed, "waiting": waiting, "dead": dead });

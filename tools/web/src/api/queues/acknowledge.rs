@@ -26,14 +26,16 @@ const SMALL_BYTES_MAX: usize = 4 * 1024;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Receipts {
-    /// The receipt of a received record. Repeat the parameter for several records, or list them in the body.
+    /// The receipt of a received record. Repeat the parameter for several records, or list them in
+    /// the body.
     #[serde(default)]
     receipt: Vec<String>,
 }
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Release {
-    /// The receipt of a received record. Repeat the parameter for several records, or list them in the body.
+    /// The receipt of a received record. Repeat the parameter for several records, or list them in
+    /// the body.
     #[serde(default)]
     receipt: Vec<String>,
     /// The time until the next attempt, such as `10min`. By default the queue's back-off.
@@ -44,7 +46,8 @@ pub(super) struct Release {
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Rejection {
-    /// The receipt of a received record. Repeat the parameter for several records, or list them in the body.
+    /// The receipt of a received record. Repeat the parameter for several records, or list them in
+    /// the body.
     #[serde(default)]
     receipt: Vec<String>,
     /// The text of the dead letter. Its first 1,024 bytes count.
@@ -148,7 +151,8 @@ impl FromRequestParts<Web> for Sender {
 }
 
 impl Sender {
-    /// A burst of jobs ends in a burst of acknowledgements, which must not be refused, nor keep other requests out.
+    /// A burst of jobs ends in a burst of acknowledgements, which must not be refused, nor keep
+    /// other requests out.
     async fn acknowledge(
         &self,
         group: &str,

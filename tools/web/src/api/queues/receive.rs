@@ -26,7 +26,8 @@ const COUNT_MAX: usize = 500;
 
 const WAIT_MAX: Duration = Duration::from_mins(1);
 
-/// The most that a response counts against the memory for records. Otherwise a very large record could never be received.
+/// The most that a response counts against the memory for records. Otherwise a very large record
+/// could never be received.
 const CHARGE_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 #[derive(Deserialize, JsonSchema)]
@@ -34,7 +35,8 @@ pub(super) struct ReceiveQuery {
     /// The most records to lock; default 1.
     #[schemars(range(min = 1, max = 500))]
     count: Option<usize>,
-    /// How long to wait for the first record, such as `20s`; at most `1min`. By default the request does not wait.
+    /// How long to wait for the first record, such as `20s`; at most `1min`. By default the request
+    /// does not wait.
     wait: Option<String>,
     /// The form of keys, values and headers; default `text`.
     encoding: Option<Encoding>,

@@ -1,7 +1,7 @@
 //! The records of a read or a search as a file.
 //!
-//! A file has nothing but records, so that `thalweg produce` or a spreadsheet can take it. Only if records were left out, its
-//! last line says so.
+//! A file has nothing but records, so that `thalweg produce` or a spreadsheet can take it. Only if
+//! records were left out, its last line says so.
 
 use axum::http::HeaderValue;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};

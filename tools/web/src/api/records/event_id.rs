@@ -1,8 +1,8 @@
 //! The id of a server-sent event, with which a stream continues.
 //!
-//! A browser returns the id in a header, and proxies refuse a header line above 8 KiB. So the positions of a wide topic are
-//! packed: `~`, and in Base64 the offsets of the partitions 0, 1, 2 and so on as varints. Offsets below 2^42 take at most eight
-//! characters.
+//! A browser returns the id in a header, and proxies refuse a header line above 8 KiB. So the
+//! positions of a wide topic are packed: `~`, and in Base64 the offsets of the partitions 0, 1, 2
+//! and so on as varints. Offsets below 2^42 take at most eight characters.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -13,7 +13,8 @@ use thalweg_protocol::codec::varint;
 /// The most partitions in a stream of events.
 pub(super) const EVENT_PARTITIONS_MAX: usize = 1_000;
 
-/// The longest id in the readable form. It leaves room for cookies where all headers share the limit.
+/// The longest id in the readable form. It leaves room for cookies where all headers share the
+/// limit.
 const READABLE_BYTES_MAX: usize = 4_000;
 
 pub(super) fn print(positions: &Positions) -> String {

@@ -33,14 +33,15 @@ pub(super) struct FindQuery {
     /// The record has this header, written as `NAME=VALUE`.
     #[serde(default)]
     header: Vec<String>,
-    /// The value is JSON with this field, such as `customer.id=42`, `items[].sku!=A7` or `total>=100`.
+    /// The value is JSON with this field, such as `customer.id=42`, `items[].sku!=A7` or
+    /// `total>=100`.
     #[serde(default)]
     field: Vec<String>,
     /// The value contains this text.
     #[serde(default)]
     contains: Vec<String>,
-    /// The oldest position to search: `beginning` (the default), an offset, a time (`2018-02-01T12:30:00Z`, `@milliseconds`), or
-    /// how long ago (`1h`).
+    /// The oldest position to search: `beginning` (the default), an offset, a time
+    /// (`2018-02-01T12:30:00Z`, `@milliseconds`), or how long ago (`1h`).
     from: Option<String>,
     /// Search only before this position, written as for `from`.
     until: Option<String>,
@@ -50,7 +51,8 @@ pub(super) struct FindQuery {
     /// Stop after this number of hits; default 100, and no limit for a download.
     #[schemars(range(min = 1))]
     count: Option<u64>,
-    /// Stop when the brokers have read about this much; default `10GiB`, and no limit for a download.
+    /// Stop when the brokers have read about this much; default `10GiB`, and no limit for a
+    /// download.
     bytes_max: Option<String>,
     /// Continue a search with the same parameters at the `cursor` of its last line.
     resume: Option<String>,
@@ -63,7 +65,8 @@ pub(super) struct FindQuery {
     encoding: Option<Encoding>,
     /// Return a file that has only the records.
     download: Option<FileFormat>,
-    /// With `download=csv`: these fields of JSON values instead of the whole value, such as `id,customer.name`.
+    /// With `download=csv`: these fields of JSON values instead of the whole value, such as
+    /// `id,customer.name`.
     columns: Option<String>,
 }
 
@@ -141,7 +144,8 @@ pub(super) async fn find(
 
 struct Search {
     finder: Finder,
-    /// The hits that did not fit into the last chunk. Decoded, they can be much larger than their response.
+    /// The hits that did not fit into the last chunk. Decoded, they can be much larger than their
+    /// response.
     hits: VecDeque<Hit>,
     decoder: Decoder,
     encoding: Encoding,

@@ -34,32 +34,40 @@ pub(super) struct PublishQuery {
     lines: bool,
     /// With `format=csv`, the separator of the cells. By default the first row shows it.
     csv_separator: Option<String>,
-    /// With `format=csv`, the names of the columns of a table without a heading, separated by commas.
+    /// With `format=csv`, the names of the columns of a table without a heading, separated by
+    /// commas.
     csv_columns: Option<String>,
     /// With `format=csv`, the number of lines above the table.
     csv_skip_lines: Option<u32>,
-    /// With `format=csv`, the decimal mark of the cells that a schema takes as numbers: `point` or `comma`.
+    /// With `format=csv`, the decimal mark of the cells that a schema takes as numbers: `point` or
+    /// `comma`.
     csv_decimal_mark: Option<String>,
     /// The key of every record.
     key: Option<String>,
     /// The text that separates key and value, such as `:` or `\t`.
     key_separator: Option<String>,
-    /// The field of each JSON value, or the column, that becomes the record's key, such as `customer.id`.
+    /// The field of each JSON value, or the column, that becomes the record's key, such as
+    /// `customer.id`.
     key_field: Option<String>,
-    /// The field or column that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339.
+    /// The field or column that becomes the record's timestamp, in milliseconds or seconds since
+    /// 1970 or in RFC 3339.
     timestamp_field: Option<String>,
-    /// Encode each value, which is JSON or a row of CSV, with this schema of the cluster's registry: `SUBJECT` or `SUBJECT@VERSION`.
+    /// Encode each value, which is JSON or a row of CSV, with this schema of the cluster's
+    /// registry: `SUBJECT` or `SUBJECT@VERSION`.
     value_schema: Option<String>,
     /// Encode each key with this schema. A key is JSON, or the content of a string.
     key_schema: Option<String>,
-    /// The Protobuf message of the values, or their record in an Avro union; without `value_schema`, that of the keys.
+    /// The Protobuf message of the values, or their record in an Avro union; without
+    /// `value_schema`, that of the keys.
     message: Option<String>,
     /// A header for every record, written as `NAME=VALUE`.
     #[serde(default)]
     header: Vec<String>,
-    /// The time until queues deliver each record, such as `30s` or `10min`. Consumers read it at once.
+    /// The time until queues deliver each record, such as `30s` or `10min`. Consumers read it at
+    /// once.
     delay: Option<String>,
-    /// The partition for every record. By default the key chooses it, and records without a key are spread over all.
+    /// The partition for every record. By default the key chooses it, and records without a key are
+    /// spread over all.
     #[schemars(range(min = 0))]
     partition: Option<i32>,
     /// With `format=json`, publish each record to the partition that it names.
@@ -145,7 +153,8 @@ pub(super) async fn publish(
         caller.cached::<EncoderCache>().get(caller.client(), &query.schemas()?).await?;
     let media_type = raw.media_type.as_deref().unwrap_or_default();
     let (content, has_lines) = layout(media_type, &shape, query.lines);
-    // `raw` lives until the response, so that a converted body still counts against the memory for bodies.
+    // `raw` lives until the response, so that a converted body still counts against the memory for
+    // bodies.
     let body = Body::new(&raw.bytes, content, has_lines)?;
     let doubt = body.doubt(&shape, media_type);
     if !has_lines && shape.format == Format::Value {
@@ -171,7 +180,8 @@ struct Incomplete {
     publication: Publication,
 }
 
-/// The error of the whole request. An unknown outcome takes precedence, because it forbids a blind retry.
+/// The error of the whole request. An unknown outcome takes precedence, because it forbids a blind
+/// retry.
 fn error_of(publication: &Publication) -> Option<HttpError> {
     let Publication { totals, failed, .. } = publication;
     let unknown = failed.iter().find(|it| it.kind.status() == FailureKind::OutcomeUnknown.status());

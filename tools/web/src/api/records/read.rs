@@ -1,6 +1,7 @@
 //! Reads a range of records, follows a topic, or downloads one value.
 //!
-//! No state outlives a request: the id of an event is all that another broker needs to continue the stream.
+//! No state outlives a request: the id of an event is all that another broker needs to continue the
+//! stream.
 //!
 //! A client that reads slowly holds about 1 MiB of prefetched records and one batch, and the
 //! records of `last`. A stream notices a new partition within about 3 s. It begins with an id, and
@@ -36,20 +37,22 @@ use crate::web::Web;
 /// The largest `last`. These records are collected before the response begins.
 const LAST_MAX: usize = 10_000;
 
-/// How long the headers of a followed topic wait for a refusal of the first fetch. No record may come for hours.
+/// How long the headers of a followed topic wait for a refusal of the first fetch. No record may
+/// come for hours.
 const FOLLOW_PATIENCE: Duration = Duration::from_millis(250);
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ReadQuery {
-    /// Where to start: `beginning` (the default), `end`, an offset, a time (`2018-02-01T12:30:00Z`, `@milliseconds`), or how long
-    /// ago (`1h`).
+    /// Where to start: `beginning` (the default), `end`, an offset, a time (`2018-02-01T12:30:00Z`,
+    /// `@milliseconds`), or how long ago (`1h`).
     from: Option<String>,
     /// Where to stop, written as for `from`. The record at this position is not returned.
     until: Option<String>,
     /// Start with this number of the newest records, ordered by time.
     #[schemars(range(max = 10_000))]
     last: Option<usize>,
-    /// Start at the committed offsets of this group, and at `from` where it has none. Nothing is committed.
+    /// Start at the committed offsets of this group, and at `from` where it has none. Nothing is
+    /// committed.
     group: Option<String>,
     /// Start at these positions, such as `0:12,1:40`, or at the id of an event.
     /// They replace `from`, `last` and `group`, as the header `Last-Event-ID` does.
@@ -69,7 +72,8 @@ pub(super) struct ReadQuery {
     isolation: Option<IsolationName>,
     /// Return a file that has only the records.
     download: Option<FileFormat>,
-    /// With `download=csv`: these fields of JSON values instead of the whole value, such as `id,customer.name`.
+    /// With `download=csv`: these fields of JSON values instead of the whole value, such as
+    /// `id,customer.name`.
     columns: Option<String>,
 }
 
@@ -165,7 +169,8 @@ pub(super) async fn read(
     Ok(response)
 }
 
-/// The number of offsets for each reason, such as `deleted=900, open_transaction=4`. A list of partitions could outgrow a header.
+/// The number of offsets for each reason, such as `deleted=900, open_transaction=4`. A list of
+/// partitions could outgrow a header.
 fn left_out(gaps: &[Gap]) -> Option<HeaderValue> {
     let mut offsets: BTreeMap<Reason, i64> = BTreeMap::new();
     for gap in gaps {
@@ -237,7 +242,8 @@ pub(super) async fn download(
     let isolation = query.isolation.unwrap_or_default().into();
     let record = record(caller.client(), &topic, partition, offset, isolation).await?;
     let Some(value) = record.value else { return Ok(StatusCode::NO_CONTENT.into_response()) };
-    // A browser must never run a value as a page of this origin. The name of a topic needs no escapes.
+    // A browser must never run a value as a page of this origin. The name of a topic needs no
+    // escapes.
     let attachment = format!("attachment; filename=\"{}-{partition}-{offset}\"", record.topic);
     let headers =
         [(CONTENT_TYPE, "application/octet-stream".to_owned()), (CONTENT_DISPOSITION, attachment)];

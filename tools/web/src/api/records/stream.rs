@@ -1,7 +1,8 @@
 //! A response that is written while its client reads it, as JSON lines or as server-sent events.
 //!
-//! The next chunk is made only when the connection has room for it, so a slow client holds bounded memory. A stream that fails
-//! never looks complete: JSON lines end with the error and an aborted transfer, events with `failure` instead of `end`.
+//! The next chunk is made only when the connection has room for it, so a slow client holds bounded
+//! memory. A stream that fails never looks complete: JSON lines end with the error and an aborted
+//! transfer, events with `failure` instead of `end`.
 
 use std::io;
 use std::time::Duration;
@@ -131,8 +132,8 @@ struct Step {
     end: Option<Result<(), HttpError>>,
 }
 
-/// Streams `opening` and then the source. If the source fails within `patience` and before any content, the response has the
-/// status of that error.
+/// Streams `opening` and then the source. If the source fails within `patience` and before any
+/// content, the response has the status of that error.
 pub(super) async fn respond(
     opening: Chunk,
     source: impl Source,
@@ -162,7 +163,8 @@ pub(super) async fn respond(
     Ok((headers, Body::from_stream(frames)).into_response())
 }
 
-/// The steps of a source up to its end. A wait for a step may be cancelled, because the stream keeps the running `fill`.
+/// The steps of a source up to its end. A wait for a step may be cancelled, because the stream
+/// keeps the running `fill`.
 fn steps<S: Source>(
     source: S,
     framing: Framing,

@@ -123,7 +123,8 @@ fn detail(group: &Diagnosed) -> Markup {
     }
 }
 
-/// Links to the jobs of a queue, and to the record at its start offset in the partition that causes its status.
+/// Links to the jobs of a queue, and to the record at its start offset in the partition that causes
+/// its status.
 fn oldest_record(group: &Diagnosed) -> Markup {
     let Some(partition) = group.culprit() else { return Markup::default() };
     let start = partition.committed.unwrap_or(0);

@@ -61,7 +61,8 @@ pub(super) fn head(group: &str, title: &str) -> Page {
     page.crumb(group, &links::group(group))
 }
 
-/// The form that confirms a change. `effect` may contain hidden fields, and `back` is the page for those who cancel.
+/// The form that confirms a change. `effect` may contain hidden fields, and `back` is the page for
+/// those who cancel.
 pub(super) fn confirmation(
     viewer: &Viewer,
     action: &str,

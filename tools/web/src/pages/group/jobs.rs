@@ -1,4 +1,5 @@
-//! The tab `/groups/G/jobs`: the locked, delayed and blocking jobs of a queue, and the retry of a job.
+//! The tab `/groups/G/jobs`: the locked, delayed and blocking jobs of a queue, and the retry of a
+//! job.
 //!
 //! A listing makes every leader read its log, so the script's updates leave the list alone.
 

@@ -1,4 +1,5 @@
-//! The tab `/groups/G/letters`: the newest dead letters of a queue with their reasons, and their redrive.
+//! The tab `/groups/G/letters`: the newest dead letters of a queue with their reasons, and their
+//! redrive.
 //!
 //! A listing reads the dead-letter topic, so the script's updates leave the list alone.
 

@@ -1,5 +1,5 @@
-//! The pages of one consumer group or queue: why it is behind, and resetting its offsets; for a queue also its jobs, its dead
-//! letters and its pause.
+//! The pages of one consumer group or queue: why it is behind, and resetting its offsets; for a
+//! queue also its jobs, its dead letters and its pause.
 
 mod diagnosis;
 mod frame;

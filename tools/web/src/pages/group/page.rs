@@ -1,4 +1,5 @@
-//! The page `/groups/G`: diagnosis, charts, members and partitions from the sample, and the settings of a queue.
+//! The page `/groups/G`: diagnosis, charts, members and partitions from the sample, and the
+//! settings of a queue.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -44,7 +45,8 @@ async fn page(
 ) -> Result<Response, HttpError> {
     let group = viewer.snapshot.figures.group(&name);
     if group.is_none() {
-        // Fails for a group that is unknown, forbidden or unavailable. Otherwise the group is newer than the sample.
+        // Fails for a group that is unknown, forbidden or unavailable. Otherwise the group is newer
+        // than the sample.
         viewer.client.admin().describe_group(&name).await?;
     }
     let is_queue = group.is_some_and(|it| it.queue.is_some());

@@ -1,4 +1,5 @@
-//! The pages `/groups/G/pause` and `/groups/G/resume`: a GET explains the change, and a POST makes it.
+//! The pages `/groups/G/pause` and `/groups/G/resume`: a GET explains the change, and a POST makes
+//! it.
 
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;

@@ -8,7 +8,8 @@ use thalweg_operations::values;
 
 use crate::pages::ui::{self, Paging, Tone, links};
 
-/// Positive if records are skipped, negative if they are repeated. Deleted records count in neither case.
+/// Positive if records are skipped, negative if they are repeated. Deleted records count in neither
+/// case.
 fn shift(partition: &ResetPartition) -> Option<i64> {
     let before = partition.before?.max(partition.log_start).min(partition.high_watermark);
     Some(partition.after - before)

@@ -1,6 +1,7 @@
 //! The page `/groups/G/reset`: a GET previews new offsets, and a POST commits them.
 //!
-//! The form carries the previewed offsets themselves, so the commit is the same however far the logs have grown meanwhile.
+//! The form carries the previewed offsets themselves, so the commit is the same however far the
+//! logs have grown meanwhile.
 
 use axum::response::Response;
 use maud::{Markup, html};

@@ -1,4 +1,5 @@
-//! The page `/groups/G/skip`: a GET explains what becomes of a job, and a POST finishes the job without running it.
+//! The page `/groups/G/skip`: a GET explains what becomes of a job, and a POST finishes the job
+//! without running it.
 
 use axum::response::Response;
 use maud::{Markup, html};

@@ -1,5 +1,5 @@
-//! Renders the bytes of a key, a value or a header: JSON as a tree, other text as it is, the rest as an
-//! integer or in hex.
+//! Renders the bytes of a key, a value or a header: JSON as a tree, other text as it is, the rest
+//! as an integer or in hex.
 //!
 //! Never converts a number or reorders a field: the page shows the digits that the producer wrote.
 
@@ -198,7 +198,8 @@ fn full_text(text: &str) -> Markup {
     let tree = (start.len() == text.len()).then(|| json::tree(text)).flatten();
     tree.unwrap_or_else(|| {
         html! {
-            // The element `code` keeps a leading line break, which browsers drop right after `<pre>`.
+            // The element `code` keeps a leading line break, which browsers drop right after
+            // `<pre>`.
             pre.code { code {
                 @for (index, line) in start.split('\n').enumerate() {
                     @if index > 0 { "\n" }

@@ -1,6 +1,7 @@
 //! JSON as a tree of `<details>`, or as one line.
 //!
-//! Names, strings and numbers are copied from the source, so digits, order and duplicate fields survive.
+//! Names, strings and numbers are copied from the source, so digits, order and duplicate fields
+//! survive.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! Finds the record nearest to an offset. Compaction, retention and transactions leave offsets without a record.
+//! Finds the record nearest to an offset. Compaction, retention and transactions leave offsets
+//! without a record.
 
 use serde::Deserialize;
 use thalweg_client::{Client, DescribedPartition, Offset, StartAt};

@@ -1,4 +1,5 @@
-//! The pages of the cluster's schema registry: its subjects, their versions, and the forms that change them.
+//! The pages of the cluster's schema registry: its subjects, their versions, and the forms that
+//! change them.
 
 mod delete;
 mod list;

@@ -1,4 +1,5 @@
-//! The pages `/schemas/S/settings` and `/schema-settings`: the level and the policies of a subject, or of the whole registry.
+//! The pages `/schemas/S/settings` and `/schema-settings`: the level and the policies of a subject,
+//! or of the whole registry.
 
 use axum::response::{Html, Response};
 use maud::{Markup, html};
@@ -28,7 +29,8 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
-/// The values of the options of `schema set`. An empty field keeps its setting, so that an inherited setting stays inherited.
+/// The values of the options of `schema set`. An empty field keeps its setting, so that an
+/// inherited setting stays inherited.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Fields {

@@ -65,8 +65,8 @@ fn setting(line: &str) -> Result<(String, String), HttpError> {
     Ok((key, value))
 }
 
-/// A line as the value of `--config`. A refused value becomes a placeholder, because the command would take a number
-/// without a unit.
+/// A line as the value of `--config`. A refused value becomes a placeholder, because the command
+/// would take a number without a unit.
 fn printed(line: &str) -> String {
     match setting(line) {
         Ok((key, value)) => format!("{key}={value}"),

@@ -1,7 +1,7 @@
 //! A record as the fields of a form, and back.
 //!
-//! Browsers change carriage returns and NUL in a field, and cannot hold bytes that are not UTF-8. Such a key or value is
-//! edited in Base64.
+//! Browsers change carriage returns and NUL in a field, and cannot hold bytes that are not UTF-8.
+//! Such a key or value is edited in Base64.
 
 use std::borrow::Cow;
 
@@ -38,12 +38,14 @@ pub(super) struct Fields {
     pub(super) message: String,
     /// The user's answer to the warning that the topic's records have a schema.
     pub(super) without_schema: bool,
-    /// The key and the partition of the record that is copied. The partition is empty if the form holds no copy.
+    /// The key and the partition of the record that is copied. The partition is empty if the form
+    /// holds no copy.
     pub(super) original_key: String,
     pub(super) original_partition: String,
 }
 
-/// Text if a field keeps all of these parts unchanged. It keeps only the control characters in `controls`.
+/// Text if a field keeps all of these parts unchanged. It keeps only the control characters in
+/// `controls`.
 fn encoding_for<'a>(parts: impl IntoIterator<Item = &'a [u8]>, controls: &str) -> Encoding {
     let is_kept = |char: char| !char.is_control() || controls.contains(char);
     let is_text = |bytes| str::from_utf8(bytes).is_ok_and(|text| text.chars().all(is_kept));
@@ -71,7 +73,8 @@ fn digits(base64: &str) -> String {
 }
 
 impl Fields {
-    /// Names the record's partition, because its producer may assign keys in another way than this form would.
+    /// Names the record's partition, because its producer may assign keys in another way than this
+    /// form would.
     pub(super) fn of(record: &ConsumedRecord) -> Self {
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
         let (key_encoding, encoding) = (encoding_for(key, ""), encoding_for(value, "\n\t"));
@@ -163,7 +166,8 @@ impl Fields {
         command.flag("--format json").input(&self.json().to_string())
     }
 
-    /// The record for `produce --format json`, which needs the field `value` even beside `value_base64`.
+    /// The record for `produce --format json`, which needs the field `value` even beside
+    /// `value_base64`.
     fn json(&self) -> Value {
         let mut record = json!({ "value": null });
         match self.key_encoding() {

@@ -1,4 +1,5 @@
-//! The tab with a page of a topic's records. A search or the live tail replaces them in the same table.
+//! The tab with a page of a topic's records. A search or the live tail replaces them in the same
+//! table.
 
 use std::time::Duration;
 
@@ -19,7 +20,8 @@ use crate::pages::ui::{self, Icon, links};
 use crate::pages::viewer::Viewer;
 use crate::pages::{form, record};
 
-/// A page reads each partition, and its link names each. A page does not wait for that in a larger topic.
+/// A page reads each partition, and its link names each. A page does not wait for that in a larger
+/// topic.
 const PARTITIONS_MAX: usize = 500;
 
 /// After this time the page is shown without its records.

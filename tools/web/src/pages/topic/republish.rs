@@ -42,7 +42,8 @@ impl Selected {
     }
 }
 
-/// The form to which the check boxes of the rows belong. The style sheet shows it while a row is selected.
+/// The form to which the check boxes of the rows belong. The style sheet shows it while a row is
+/// selected.
 pub(super) fn bar(topic: &str) -> Markup {
     html! {
         form #republish method="post" action=(action(topic)) data-command={ (action(topic)) "/command" } {

@@ -78,7 +78,8 @@ pub(super) struct Search {
     pub(super) columns: String,
     /// The cursor of an incomplete search.
     pub(super) resume: String,
-    /// Whether the search has left out records before that cursor, which continuing does not return to.
+    /// Whether the search has left out records before that cursor, which continuing does not return
+    /// to.
     pub(super) skipped: bool,
 }
 
@@ -258,8 +259,8 @@ impl Running {
     }
 }
 
-/// Says whether the search is complete, and if not, why. The table keeps the earlier hits of a continued search, so the
-/// verdict also covers the records that were `skipped` then.
+/// Says whether the search is complete, and if not, why. The table keeps the earlier hits of a
+/// continued search, so the verdict also covers the records that were `skipped` then.
 fn result(topic: &str, search: &Search, summary: &Summary) -> Update {
     let skipped = search.skipped;
     let is_passed =

@@ -34,7 +34,8 @@ const ROWS_PER_INTERVAL: usize = 10;
 /// The largest allowance, and so the longest burst that is shown completely.
 const ROWS_MAX: usize = 50;
 
-/// A topic that delivers more in one interval is not read completely. The tail jumps to its end, so that it never falls behind.
+/// A topic that delivers more in one interval is not read completely. The tail jumps to its end, so
+/// that it never falls behind.
 const READ_BYTES_MAX: usize = 512 * 1024;
 
 /// The cost of a record beyond its value, so that empty records count, too.

@@ -1,7 +1,7 @@
 //! The stream by which a search or the live tail fills the table of records.
 //!
-//! Each line is JSON with finished HTML. The next update is only computed when the browser has taken the previous update,
-//! so a slow browser holds no more than that.
+//! Each line is JSON with finished HTML. The next update is only computed when the browser has
+//! taken the previous update, so a slow browser holds no more than that.
 
 use std::convert::Infallible;
 use std::time::Duration;

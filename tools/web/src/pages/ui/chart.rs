@@ -1,7 +1,7 @@
 //! Draws series as SVG.
 //!
-//! Lines are drawn in an inner picture that stretches. Labels are placed by percentages in the outer picture, so that they
-//! keep their size at any width.
+//! Lines are drawn in an inner picture that stretches. Labels are placed by percentages in the
+//! outer picture, so that they keep their size at any width.
 
 use maud::{Markup, html};
 use thalweg_operations::monitor::{Series, Unit};
@@ -15,7 +15,8 @@ const VIEW_BOX: &str = "0 0 1000 1000";
 
 type Points = Vec<(i64, Option<i64>)>;
 
-/// A chart of up to six labelled lines of one unit. The script shows the values below the pointer, from `data-values`.
+/// A chart of up to six labelled lines of one unit. The script shows the values below the pointer,
+/// from `data-values`.
 pub(crate) fn chart(title: &str, lines: &[(&str, Series)]) -> Markup {
     let Some((_, first)) = lines.first() else { return html! {} };
     let (period, unit) = (Period::of(first), first.unit);

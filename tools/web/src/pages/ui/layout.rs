@@ -82,7 +82,8 @@ impl Page {
         self
     }
 
-    /// The whole document. `is_live` lets the script fetch its URL again, to update the elements with `data-live`.
+    /// The whole document. `is_live` lets the script fetch its URL again, to update the elements
+    /// with `data-live`.
     pub(crate) fn render(self, sidebar: &Sidebar<'_>, is_live: bool, body: &Markup) -> Markup {
         let content = html! {
             a.skip href="#main" { "Skip to the content" }

@@ -1,7 +1,7 @@
 //! The parts from which all pages are built: the layout, small components, charts and formats.
 //!
-//! Pure: values in, markup out. The classes are those of the style sheets in `assets/`. No part has an inline style or script,
-//! which the content security policy forbids.
+//! Pure: values in, markup out. The classes are those of the style sheets in `assets/`. No part has
+//! an inline style or script, which the content security policy forbids.
 
 mod chart;
 mod health;

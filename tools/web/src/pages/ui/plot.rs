@@ -12,7 +12,8 @@ pub(super) const EXTENT: i64 = 1_000;
 const SECOND_MS: i64 = 1_000;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
 
-/// The periods that a chart may show, in minutes. Each can be divided into two or three parts with round labels.
+/// The periods that a chart may show, in minutes. Each can be divided into two or three parts with
+/// round labels.
 const SPANS: [i64; 14] = [1, 2, 3, 4, 6, 8, 10, 12, 15, 18, 21, 24, 27, 30];
 
 /// The horizontal scale: the shortest period that contains all samples, up to the newest sample.
@@ -39,8 +40,8 @@ impl Period {
         Self { end_ms, span_ms: (end_ms - start_ms).max(10 * SECOND_MS), parts: 1 }
     }
 
-    /// Averages the samples of each of `count` intervals, and gives the times as coordinates. The intervals are fixed in
-    /// time, so that a line keeps its shape while it moves.
+    /// Averages the samples of each of `count` intervals, and gives the times as coordinates. The
+    /// intervals are fixed in time, so that a line keeps its shape while it moves.
     pub(super) fn thin(self, series: &Series, count: i64) -> Vec<(i64, Option<i64>)> {
         let interval = |time_ms: i64| time_ms / (self.span_ms / count);
         let average = |points: &[(i64, Option<i64>)]| {

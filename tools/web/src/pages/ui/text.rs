@@ -11,7 +11,8 @@ use thalweg_operations::values::{self, is_invisible};
 /// Stands for a figure that is not known.
 pub(super) const UNKNOWN: &str = "–";
 
-/// A text that a client has chosen. Characters that are invisible, or that reorder their neighbours, are shown as escapes.
+/// A text that a client has chosen. Characters that are invisible, or that reorder their
+/// neighbours, are shown as escapes.
 pub(crate) fn name(text: &str) -> Markup {
     html! {
         @for piece in text.split_inclusive(is_invisible) {
@@ -33,7 +34,8 @@ pub(super) fn plain_name(text: &str) -> String {
     text.chars().map(shown).collect()
 }
 
-/// A message that the command line also prints. Its line breaks stay, and parts between backticks are set as code.
+/// A message that the command line also prints. Its line breaks stay, and parts between backticks
+/// are set as code.
 pub(crate) fn prose(text: &str) -> Markup {
     html! {
         @for (number, line) in text.trim().lines().enumerate() {

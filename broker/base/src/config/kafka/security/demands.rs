@@ -1,4 +1,5 @@
-//! The names of Kafka's settings for security, and the refusal of those that cannot have their effect.
+//! The names of Kafka's settings for security, and the refusal of those that cannot have their
+//! effect.
 //!
 //! These restrictions have no counterpart, and stop the start:
 //!
@@ -33,8 +34,8 @@ const COUNTERPARTS: &[(&str, &str)] = &[
     ("super.users", "access.super_users"),
 ];
 
-/// Settings that ask for security, each with the value that does not. Passwords, types of stores and the like ask for
-/// nothing by themselves.
+/// Settings that ask for security, each with the value that does not. Passwords, types of stores
+/// and the like ask for nothing by themselves.
 const DEMANDS: &[(&str, &str)] = &[
     ("allow.everyone.if.no.acl.found", "true"),
     ("sasl.enabled.mechanisms", "GSSAPI"),
@@ -102,7 +103,8 @@ const CALLBACK_HANDLERS: &[&str] = &[
     "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
 ];
 
-/// Whether `name` is `setting`, perhaps for one listener, as in `listener.name.external.plain.sasl.jaas.config`.
+/// Whether `name` is `setting`, perhaps for one listener, as in
+/// `listener.name.external.plain.sasl.jaas.config`.
 fn is(name: &str, setting: &str) -> bool {
     name.strip_suffix(setting).is_some_and(|prefix| {
         prefix.is_empty() || (prefix.starts_with("listener.name.") && prefix.ends_with('.'))

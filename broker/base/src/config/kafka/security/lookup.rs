@@ -4,7 +4,8 @@ use crate::config::kafka::given::{KafkaSettings, Property};
 use crate::config::kafka::listeners::KafkaListener;
 use crate::config::setting::{Collected, Raw, SourceSetting};
 
-/// Kafka's settings during the translation. Several listeners may use one setting, so none is taken out before the end.
+/// Kafka's settings during the translation. Several listeners may use one setting, so none is taken
+/// out before the end.
 pub(super) struct Lookup<'a> {
     pub(super) given: &'a KafkaSettings,
     /// The settings under Thalweg's names.

@@ -1,7 +1,7 @@
 //! Kafka's settings for TLS, SASL and authorization.
 //!
-//! Invariant: a client that Kafka would keep out with these settings is kept out. A restriction without a counterpart stops
-//! the start.
+//! Invariant: a client that Kafka would keep out with these settings is kept out. A restriction
+//! without a counterpart stops the start.
 
 mod demands;
 mod lookup;

@@ -1,7 +1,7 @@
 //! Recognises an authorizer that keeps nobody out, as many Compose files for development have it.
 //!
-//! On plain listeners all clients are `ANONYMOUS`. If Kafka allows that user everything, access is open. An open cluster accepts
-//! no ACLs, so no restriction can seem to apply.
+//! On plain listeners all clients are `ANONYMOUS`. If Kafka allows that user everything, access is
+//! open. An open cluster accepts no ACLs, so no restriction can seem to apply.
 
 use super::lookup::Lookup;
 use crate::config::kafka::given::Property;

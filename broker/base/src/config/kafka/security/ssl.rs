@@ -9,7 +9,8 @@ use crate::config::kafka::listeners::{KafkaListener, KafkaListeners};
 use crate::config::security::{InlinePassword, TlsMode};
 use crate::config::setting::Raw;
 
-/// The folder in which the images of Apache and Confluent look for the files that their variables name.
+/// The folder in which the images of Apache and Confluent look for the files that their variables
+/// name.
 const SECRETS_OF_IMAGES: &str = "/etc/kafka/secrets";
 
 /// The values of `ssl.client.auth`.
@@ -64,7 +65,8 @@ impl Store {
             return Ok(None);
         };
         get(&format!("{kind}.type"));
-        // A PKCS#12 store has one password for itself and its key; a PEM file has only that of the key.
+        // A PKCS#12 store has one password for itself and its key; a PEM file has only that of the
+        // key.
         let of_key = if kind == "keystore" { get("key.password") } else { None };
         let password = get(&format!("{kind}.password")).or(of_key);
         let password_file = get(&format!("{kind}.credentials")).map(in_image);
@@ -130,7 +132,8 @@ impl Ssl {
     }
 }
 
-/// Fills the section `tls` from the listener that brokers use, and gives the other listeners their differences from it.
+/// Fills the section `tls` from the listener that brokers use, and gives the other listeners their
+/// differences from it.
 pub(super) fn translate_ssl(
     lookup: &mut Lookup<'_>,
     listeners: &mut KafkaListeners,
@@ -154,7 +157,8 @@ pub(super) fn translate_ssl(
             store.set(lookup, &source, file, password);
         }
     }
-    // A plain controller listener gets the TLS of the brokers, who could not join through it otherwise.
+    // A plain controller listener gets the TLS of the brokers, who could not join through it
+    // otherwise.
     for plain in listeners.for_clients.iter_mut().filter(|it| !it.has_tls) {
         plain.listener.security.tls = Some(TlsMode::Off).filter(|mode| *mode != common_mode);
     }
@@ -172,7 +176,8 @@ pub(super) fn translate_ssl(
             (own.ca_password_file, own.ca_password) = (trust.password_file, trust.password);
         }
     }
-    // The controller listener admits no more than the listener between brokers: unlike Kafka's, it serves records to native clients.
+    // The controller listener admits no more than the listener between brokers: unlike Kafka's, it
+    // serves records to native clients.
     if let Some(controller) = &mut listeners.controller {
         controller.listener.security.tls.take_if(|mode| *mode < common_mode);
     }

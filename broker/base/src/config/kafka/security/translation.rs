@@ -1,4 +1,5 @@
-//! Decides from listeners and authorizer whether access is enforced, and which logins each listener accepts.
+//! Decides from listeners and authorizer whether access is enforced, and which logins each listener
+//! accepts.
 
 use super::demands::{CLASS, TRUST_MANAGER, demands, unsupported};
 use super::lookup::Lookup;
@@ -84,7 +85,8 @@ fn check_demands(
     Ok(())
 }
 
-/// Refuses checks of client certificates that would be lost. They restrict nothing on a listener that asks for no certificate.
+/// Refuses checks of client certificates that would be lost. They restrict nothing on a listener
+/// that asks for no certificate.
 fn check_verification(
     lookup: &mut Lookup<'_>,
     listener: &KafkaListener,
@@ -100,7 +102,8 @@ fn check_verification(
     check_revocation(lookup)
 }
 
-/// Java checks revocations only if an option of its own says so, which the images take from `KAFKA_OPTS`.
+/// Java checks revocations only if an option of its own says so, which the images take from
+/// `KAFKA_OPTS`.
 fn check_revocation(lookup: &Lookup<'_>) -> Result<(), ConfigError> {
     let option = "com.sun.net.ssl.checkRevocation=true";
     match lookup.given.get("opts").filter(|it| it.value.contains(option)) {
@@ -131,7 +134,8 @@ fn enforce(lookup: &mut Lookup<'_>, source: &Property) -> Result<(), ConfigError
     let mut names = Vec::new();
     for principal in supers.value.split(';').map(str::trim).filter(|it| !it.is_empty()) {
         match principal.strip_prefix("User:") {
-            // Kafka needs the first for plain connections between brokers, and takes the second for a name.
+            // Kafka needs the first for plain connections between brokers, and takes the second for
+            // a name.
             Some(name @ ("ANONYMOUS" | "*")) => {
                 lookup.warn(
                     supers,
@@ -154,7 +158,8 @@ fn translate_logins(
     listeners: &mut KafkaListeners,
 ) -> Result<(), ConfigError> {
     let source = listeners.source.clone();
-    // Kafka serves no records there, so it must not be a way around the logins of the other listeners.
+    // Kafka serves no records there, so it must not be a way around the logins of the other
+    // listeners.
     if let Some(controller) = &mut listeners.controller {
         controller.listener.security.logins = Some(Logins::default());
     }
@@ -190,7 +195,8 @@ fn logins(
     })
 }
 
-/// A mode under Thalweg's name takes precedence like any setting, for a migration, but never unnoticed.
+/// A mode under Thalweg's name takes precedence like any setting, for a migration, but never
+/// unnoticed.
 fn warn_of_replaced_modes(lookup: &mut Lookup<'_>) {
     for key in ["tls.mode", "access.mode"] {
         let translated =

@@ -1,4 +1,5 @@
-//! Settings of topics: the values in force, the values that count as set, and the metadata version that they need.
+//! Settings of topics: the values in force, the values that count as set, and the metadata version
+//! that they need.
 
 use thalweg_base::config::TopicOverrides;
 
@@ -108,7 +109,8 @@ fn minimum_in_force_follows_the_number_of_replicas() {
     }
 }
 
-/// With a lower minimum the leader commits records without the eligible replica, which must then not be elected.
+/// With a lower minimum the leader commits records without the eligible replica, which must then
+/// not be elected.
 #[test]
 fn removal_of_a_broker_lowers_the_minimum_safely() {
     let mut cluster = Cluster::with_partition(&[(MINIMUM, "3")]);

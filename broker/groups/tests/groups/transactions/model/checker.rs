@@ -1,4 +1,5 @@
-//! Checks the guarantees of transactions. It sees only committed entries, and the responses that clients got.
+//! Checks the guarantees of transactions. It sees only committed entries, and the responses that
+//! clients got.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +40,8 @@ pub struct Checker {
     unresolved: BTreeMap<(Place, ProducerId), Vec<Item>>,
     /// The number of times that readers see each write.
     visible: BTreeMap<Item, usize>,
-    /// The pairs whose decision the coordinator may forget: those of replaced instances, and those with a second transaction.
+    /// The pairs whose decision the coordinator may forget: those of replaced instances, and those
+    /// with a second transaction.
     superseded: BTreeSet<ProducerPair>,
     /// The number of transactions that each pair has opened.
     opened: BTreeMap<ProducerPair, BTreeSet<i32>>,

@@ -188,7 +188,8 @@ impl History {
             return;
         }
         if self.clients[client].style == Style::Kafkajs {
-            // A documented limit: a late batch of a client that keeps its epoch could join its next transaction.
+            // A documented limit: a late batch of a client that keeps its epoch could join its next
+            // transaction.
             self.cancel(|call| call.client == Some(client));
         }
         self.clients[client].time_out(&mut self.network, &mut self.checker);
@@ -216,7 +217,8 @@ impl History {
         self.coordinators.push(Coordinator::load(log, network));
     }
 
-    /// Five minutes pass. Deposed leaders may have been suspended meanwhile, and continue afterwards.
+    /// Five minutes pass. Deposed leaders may have been suspended meanwhile, and continue
+    /// afterwards.
     fn pause(&mut self) {
         self.coordinators.last_mut().unwrap().write_confirmations(&mut self.network);
         self.replicate(self.newest(Place::Coordinator));

@@ -34,7 +34,8 @@ impl Log {
         Self { leader, entries, is_deposed: false, committed, is_replicating: false, outbox }
     }
 
-    /// Deposes this leader. Its successor has all committed entries, and at most `tail` of the others.
+    /// Deposes this leader. Its successor has all committed entries, and at most `tail` of the
+    /// others.
     pub fn fail_over(&mut self, tail: usize, network: &mut Network) -> Self {
         self.is_deposed = true;
         let leader = Leader { epoch: self.leader.epoch + 1, ..self.leader };

@@ -96,7 +96,8 @@ impl Body {
         }
     }
 
-    /// Whether only its connection shows that the request is late. The network never duplicates such a request.
+    /// Whether only its connection shows that the request is late. The network never duplicates
+    /// such a request.
     pub const fn is_bound_to_connection(&self) -> bool {
         matches!(
             self,

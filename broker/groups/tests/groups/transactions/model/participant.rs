@@ -1,4 +1,5 @@
-//! The drivers of partitions and of the group's shard. Both ask for permits, confirm markers, and look for orphans.
+//! The drivers of partitions and of the group's shard. Both ask for permits, confirm markers, and
+//! look for orphans.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -150,7 +151,8 @@ impl Participant {
                 let is_same =
                     matches!(&self.log.entries[index], Entry::Batch(it) if it.item == write.item);
                 if !is_same && self.log.is_deposed {
-                    // A documented limit: kafkajs has used the sequence again, and this leader has missed the marker.
+                    // A documented limit: kafkajs has used the sequence again, and this leader has
+                    // missed the marker.
                     return;
                 }
                 index + 1

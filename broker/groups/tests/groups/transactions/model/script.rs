@@ -1,4 +1,5 @@
-//! Histories without random faults, in which a test decides what each client does and which events are late.
+//! Histories without random faults, in which a test decides what each client does and which events
+//! are late.
 
 use fastrand::Rng;
 
@@ -9,7 +10,8 @@ use super::network::Event;
 use super::weather::{Omission, Style, Weather};
 use crate::histories::Verdict;
 
-/// The time that passes after each action, in milliseconds. It suffices for all messages, and for one repetition of markers.
+/// The time that passes after each action, in milliseconds. It suffices for all messages, and for
+/// one repetition of markers.
 const SETTLE: u64 = 500;
 
 type Filter = Box<dyn Fn(&Event) -> bool>;

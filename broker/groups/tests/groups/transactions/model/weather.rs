@@ -1,4 +1,5 @@
-//! The choices that distinguish histories: clients, rates of faults, and timeouts. Times are milliseconds.
+//! The choices that distinguish histories: clients, rates of faults, and timeouts. Times are
+//! milliseconds.
 
 use fastrand::Rng;
 
@@ -17,7 +18,8 @@ pub enum Style {
     Flink,
 }
 
-/// A rule that the model's drivers leave out. The rules of the state machines have planted defects instead.
+/// A rule that the model's drivers leave out. The rules of the state machines have planted defects
+/// instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Omission {
     /// Markers are sent only after the decision is committed.

@@ -1,8 +1,9 @@
 //! Three pure replicas with their logs, a controller, and the messages between them, in one thread.
 //!
-//! Messages may arrive late, for example after an election. Requests to the controller may arrive twice or never. After each
-//! step, every replica that could be elected, now or later, must have every committed record. No lagging follower may be the
-//! reason for an ISR with which nothing commits.
+//! Messages may arrive late, for example after an election. Requests to the controller may arrive
+//! twice or never. After each step, every replica that could be elected, now or later, must have
+//! every committed record. No lagging follower may be the reason for an ISR with which nothing
+//! commits.
 
 use std::time::Duration;
 
@@ -22,7 +23,8 @@ use crate::state::replica::{Input, Replica};
 
 const BROKERS: usize = 3;
 
-/// Maximum number of requests to the controller in flight. If there are more, the oldest ones are lost.
+/// Maximum number of requests to the controller in flight. If there are more, the oldest ones are
+/// lost.
 const REQUESTS_MAX: usize = 4;
 
 /// Maximum number of records in one fetch response.
@@ -33,7 +35,8 @@ const FETCHED_MAX: usize = 2;
 pub(super) enum Step {
     Append(usize),
     Sync(usize),
-    /// A follower's fetch is compared with the leader's history. Its position counts once the fetch is answered.
+    /// A follower's fetch is compared with the leader's history. Its position counts once the fetch
+    /// is answered.
     Fetch(usize),
     Answer(usize),
     /// A fetch and its answer together.

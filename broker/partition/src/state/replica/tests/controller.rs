@@ -1,4 +1,5 @@
-//! A minimal controller for the property test: knows the leader, the ISR and the electable replicas.
+//! A minimal controller for the property test: knows the leader, the ISR and the electable
+//! replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,7 +108,8 @@ impl Controller {
         self.partition_epoch += 1;
     }
 
-    /// Handles a leader's request for another ISR. Ignores it if it is based on another version of the entry.
+    /// Handles a leader's request for another ISR. Ignores it if it is based on another version of
+    /// the entry.
     pub(super) fn request(&mut self, proposal: &IsrProposal) {
         if proposal.leader_epoch != self.epoch || proposal.partition_epoch != self.partition_epoch {
             return;

@@ -1,5 +1,5 @@
-//! Runs random schedules of [`Cluster`] and checks that every electable replica has every committed record. Also breaks each
-//! rule on purpose and checks that a schedule fails.
+//! Runs random schedules of [`Cluster`] and checks that every electable replica has every committed
+//! record. Also breaks each rule on purpose and checks that a schedule fails.
 
 use fastrand::Rng;
 use thalweg_foundation::defects::Defect;
@@ -11,7 +11,8 @@ use crate::state::high_watermark::Durability;
 /// Number of schedules without a defect.
 const SCHEDULES: u64 = 2_000;
 
-/// Maximum number of schedules in which a broken rule must be found. Each one is found much earlier.
+/// Maximum number of schedules in which a broken rule must be found. Each one is found much
+/// earlier.
 const SCHEDULES_MAX: u64 = 50_000;
 
 /// A random sequence of events in one partition.
@@ -105,8 +106,9 @@ fn schedules_elect_leaders_and_commit_records() {
     assert!(committed > 300 && epochs > 100, "{committed} records, {epochs} epochs");
 }
 
-/// A case that random schedules hardly ever reach: broker 2 had a record of leader 1 that leader 3 made it truncate. Its
-/// earlier fetch, which still includes this record, arrives when broker 1 leads again.
+/// A case that random schedules hardly ever reach: broker 2 had a record of leader 1 that leader 3
+/// made it truncate. Its earlier fetch, which still includes this record, arrives when broker 1
+/// leads again.
 #[test]
 fn fetch_of_an_older_epoch_is_ignored_unless_defective() {
     let images = [0, 1, 2].map(Step::Image);

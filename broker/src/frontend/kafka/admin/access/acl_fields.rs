@@ -19,7 +19,8 @@ pub(super) fn principal(acl: &Acl) -> String {
     format!("{USER}{}", acl.user)
 }
 
-/// Refuses other principals than users. Kafka stores them, but they match no client, so such a denial would deny nothing.
+/// Refuses other principals than users. Kafka stores them, but they match no client, so such a
+/// denial would deny nothing.
 pub(super) fn acl(creation: AclCreation) -> Result<Acl, Failure> {
     let Some(user) = creation.principal.strip_prefix(USER) else {
         let message = format!("a principal is {USER}NAME or {USER}*, not {:?}", creation.principal);

@@ -22,7 +22,8 @@ use crate::frontend::kafka::request::{RequestContext, Translate};
 // The types of the parts of an entity.
 const USER: &str = "user";
 const CLIENT_ID: &str = "client-id";
-/// Kafka limits the rate of connections by address. This broker has no such quotas, so a filter for them selects nothing.
+/// Kafka limits the rate of connections by address. This broker has no such quotas, so a filter for
+/// them selects nothing.
 const IP: &str = "ip";
 
 // The ways in which a filter compares a part.
@@ -30,7 +31,8 @@ const MATCH_NAME: i8 = 0;
 const MATCH_DEFAULT: i8 = 1;
 const MATCH_ANY: i8 = 2;
 
-/// An entity as Kafka has it: the type and the name of each part, sorted. No name stands for the default.
+/// An entity as Kafka has it: the type and the name of each part, sorted. No name stands for the
+/// default.
 type Parts = Vec<(String, Option<String>)>;
 
 impl Translate for DescribeClientQuotasRequest {

@@ -1,4 +1,5 @@
-//! Turns the results of the handlers into the error codes and messages that all these responses have.
+//! Turns the results of the handlers into the error codes and messages that all these responses
+//! have.
 
 use thalweg_protocol::access::Acl;
 use thalweg_protocol::kafka::{self, ApiKey, Request};
@@ -19,7 +20,8 @@ pub(super) struct EntryResult<K> {
     pub(super) removed_acls: Vec<Acl>,
 }
 
-/// Has the edits of each valid entry carried out. `respond` gets a result for every entry, in the order of the request.
+/// Has the edits of each valid entry carried out. `respond` gets a result for every entry, in the
+/// order of the request.
 pub(super) fn alter<R: Request, K: Send + 'static>(
     context: &RequestContext<'_, R>,
     (entries, lists): (Entries<K>, Vec<Vec<AccessEdit>>),

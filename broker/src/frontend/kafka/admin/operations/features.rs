@@ -1,5 +1,5 @@
-//! Shows the metadata version as a feature of the cluster, and raises it. The features of transactions and share groups follow
-//! from it.
+//! Shows the metadata version as a feature of the cluster, and raises it. The features of
+//! transactions and share groups follow from it.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::kafka::ApiKey;
@@ -22,7 +22,8 @@ const FEATURE: &str = "thalweg.version";
 
 const TRANSACTIONS_FEATURE: &str = "transaction.version";
 
-/// At this level, the Java producer and franz-go follow KIP-890, which saves a request in each transaction.
+/// At this level, the Java producer and franz-go follow KIP-890, which saves a request in each
+/// transaction.
 const TRANSACTIONS_LEVEL: i16 = 2;
 
 /// No client checks this feature, but `kafka-features` lists it. Its second level has dead letters.
@@ -38,7 +39,8 @@ pub(in crate::frontend::kafka) fn with_features(
     view: &View,
 ) -> ApiVersionsResponse {
     let level = view.metadata_version().cast_signed();
-    // Java ignores the features without a positive epoch. It has to rise with each change of a level, as this level does itself.
+    // Java ignores the features without a positive epoch. It has to rise with each change of a
+    // level, as this level does itself.
     response.finalized_features_epoch = level.into();
     let mut add = |name: &str, level, max_version| {
         // Java 3.5 throws at a minimum of 0.

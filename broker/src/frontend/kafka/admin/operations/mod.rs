@@ -1,4 +1,5 @@
-//! Moves, elections, the quorum, features and the removal of brokers, for Kafka's tools for operators.
+//! Moves, elections, the quorum, features and the removal of brokers, for Kafka's tools for
+//! operators.
 
 mod elections;
 mod features;

@@ -1,4 +1,5 @@
-//! Shows the metadata log as Kafka's: a partition whose leader is the controller, and whose offsets count its entries.
+//! Shows the metadata log as Kafka's: a partition whose leader is the controller, and whose offsets
+//! count its entries.
 //!
 //! All brokers that do not vote are observers. A log end is the last entry that the broker has
 //! applied, or -1 if it is fenced or silent for 2 s. A timestamp is the time of the request, or -1.
@@ -52,7 +53,8 @@ fn describe(quorum: &Quorum) -> DescribeQuorumResponse {
 }
 
 fn replica(quorum: &Quorum, member: &Member) -> QuorumReplica {
-    // Tools subtract from the leader's end to get the lag, and the controller may have answered before the others.
+    // Tools subtract from the leader's end to get the lag, and the controller may have answered
+    // before the others.
     let is_controller = member.broker == quorum.controller;
     let applied = if is_controller { Some(quorum.committed) } else { member.applied };
     let time_if = |is_known| if is_known { quorum.time } else { TimestampMs::new(-1) };

@@ -23,7 +23,8 @@ fn assert_breaks(defect: Defect, guarantee: &str, scenario: impl Fn(&mut Pair)) 
     });
 }
 
-/// A letter for each batch: `r` has records, `h` is a bare header, `m` a marker, `M` one with a horizon, `-` is empty.
+/// A letter for each batch: `r` has records, `h` is a bare header, `m` a marker, `M` one with a
+/// horizon, `-` is empty.
 fn shape(replica: &Replica) -> String {
     let letter = |batch: Batch| match batch.header {
         it if it.attributes.is_control() && it.attributes.has_delete_horizon() => 'M',
@@ -35,7 +36,8 @@ fn shape(replica: &Replica) -> String {
     replica.batches().into_iter().map(letter).collect()
 }
 
-/// The offsets of the markers in the aborted index of the first segment, which must match its segment.
+/// The offsets of the markers in the aborted index of the first segment, which must match its
+/// segment.
 fn indexed_markers(replica: &Replica) -> Vec<i64> {
     let read = |kind| replica.machine.disk.read_small(&replica.path(0, kind), 1 << 20).unwrap();
     let file = AbortedFile::decode(&read(FileKind::AbortedIndex)).unwrap();
@@ -81,8 +83,9 @@ fn marker_is_not_replaced_by_a_later_marker_unless_defective() {
     });
 }
 
-/// Reads an aborted record whose marker is in a cold segment without an aborted index. While the read waits for that segment,
-/// compaction removes the record and its abort. Returns whether a consumer gets the record.
+/// Reads an aborted record whose marker is in a cold segment without an aborted index. While the
+/// read waits for that segment, compaction removes the record and its abort. Returns whether a
+/// consumer gets the record.
 fn shows_aborted_record_during_compaction() -> bool {
     let mut pair = Pair::new(1);
     pair.append(Some(2), &[(1, Some(1))]);
@@ -113,7 +116,8 @@ fn aborts_come_from_the_same_segments_unless_defective() {
     });
 }
 
-/// The follower has a record that is then aborted, and a later transaction of the same producer commits.
+/// The follower has a record that is then aborted, and a later transaction of the same producer
+/// commits.
 fn follower_misses_an_abort(pair: &mut Pair) {
     pair.append(Some(2), &[(1, Some(1))]);
     pair.catch_up();
@@ -156,7 +160,8 @@ fn unneeded_marker_expires_like_a_tombstone() {
     assert_eq!(pair.check(&pair.leader), Ok(()));
 }
 
-/// A producer that keeps its epoch continues its sequences, so its last batches stay as bare headers.
+/// A producer that keeps its epoch continues its sequences, so its last batches stay as bare
+/// headers.
 #[test]
 fn bare_header_keeps_its_marker() {
     let mut pair = Pair::new(1);
@@ -227,7 +232,8 @@ fn start_after_an_interrupted_run_finds_every_abort() {
     assert!(was_only_recorded, "vacuous");
 }
 
-/// A run replaces segments before it records its end. The aborted index no longer lists a transaction that it has removed.
+/// A run replaces segments before it records its end. The aborted index no longer lists a
+/// transaction that it has removed.
 #[test]
 fn repair_brings_back_no_removed_transaction() {
     let mut was_only_replaced = false;
@@ -297,8 +303,8 @@ fn repair_restores_transactions_and_their_index() {
     }
 }
 
-/// A consumer that skips damage continues at `next_good`, so the error must not cover intact records. Only
-/// the records of a transaction whose outcome is lost are skipped, too.
+/// A consumer that skips damage continues at `next_good`, so the error must not cover intact
+/// records. Only the records of a transaction whose outcome is lost are skipped, too.
 #[test]
 fn skipping_damage_drops_no_intact_record() {
     for (batch, loses_index, expected) in
@@ -308,7 +314,8 @@ fn skipping_damage_drops_no_intact_record() {
         if loses_index {
             lose_aborted_index(&mut pair.leader);
         }
-        // A start that cannot read a marker leaves its transaction open, and the leader aborts that orphan.
+        // A start that cannot read a marker leaves its transaction open, and the leader aborts that
+        // orphan.
         for orphan in pair.leader.reader().open_transactions() {
             pair.leader.log().abort_orphan(orphan, LeaderEpoch::FIRST, pair.now).unwrap();
         }

@@ -1,4 +1,5 @@
-//! Every record that was ever appended, with the outcome of its transaction. Nothing is compacted here.
+//! Every record that was ever appended, with the outcome of its transaction. Nothing is compacted
+//! here.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +41,8 @@ impl Model {
         self.open.values().map(|records| records[0].offset).min().unwrap_or(log_end)
     }
 
-    /// Checks the records that a reader has got below `end`: all are valid, and each key has its last value.
+    /// Checks the records that a reader has got below `end`: all are valid, and each key has its
+    /// last value.
     pub(super) fn check(&self, read: &[Record], end: Offset) -> Result<(), String> {
         if let Some(wrong) = read.iter().find(|it| self.valid.get(&it.offset) != Some(it)) {
             return Err(format!("{wrong:?} is aborted, open or changed"));

@@ -39,7 +39,8 @@ impl Pair {
         Self { leader, follower, now, model: Model::default(), writers: BTreeMap::new() }
     }
 
-    /// Appends a batch of keys and values, in the transaction of `producer` or outside of transactions.
+    /// Appends a batch of keys and values, in the transaction of `producer` or outside of
+    /// transactions.
     pub(super) fn append(&mut self, producer: Option<i64>, records: &[(u8, Option<u8>)]) {
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
         let base = self.leader.reader().log_end();
@@ -66,7 +67,8 @@ impl Pair {
         assert_eq!(outcome.appended().unwrap().base_offset, base);
     }
 
-    /// Appends a marker. Producers with even ids raise their epoch with it, as clients do since KIP-890.
+    /// Appends a marker. Producers with even ids raise their epoch with it, as clients do since
+    /// KIP-890.
     pub(super) fn end(&mut self, producer: i64, marker: Marker) {
         let writer = self.writers.entry(producer).or_default();
         writer.ended += 1;
@@ -94,7 +96,8 @@ impl Pair {
         self.leader.compact(self.now, kept_from, 1 << 20).unwrap()
     }
 
-    /// Compacts, and compacts again when the delete horizons have passed. Returns the number of removed markers.
+    /// Compacts, and compacts again when the delete horizons have passed. Returns the number of
+    /// removed markers.
     pub(super) fn compact_past_horizon(&mut self, kept_from: Offset) -> u64 {
         let first = self.compact(kept_from).removed_markers;
         self.now = self.now.plus(DELETE_RETENTION_MS);
@@ -110,7 +113,8 @@ impl Pair {
             let state = leader.start_state(Offset::ZERO);
             follower.start_over(Offset::ZERO, &state, self.now).unwrap();
         }
-        // A replica that starts over is protected from further removals until it has passed the earlier ones.
+        // A replica that starts over is protected from further removals until it has passed the
+        // earlier ones.
         loop {
             let read = leader.reader().read_replica(follower.log_end(), bytes_max, true).unwrap();
             follower.append_replicated(read.bytes(), self.now).unwrap();

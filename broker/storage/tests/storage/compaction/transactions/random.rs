@@ -1,5 +1,5 @@
-//! Random schedules: interleaved transactions, compaction of both logs, power failures during a run, and a follower that is
-//! away at times. `SEED` runs a single seed.
+//! Random schedules: interleaved transactions, compaction of both logs, power failures during a
+//! run, and a follower that is away at times. `SEED` runs a single seed.
 
 use fastrand::Rng;
 use thalweg_foundation::defects::Defect;

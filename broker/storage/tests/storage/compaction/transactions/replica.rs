@@ -146,7 +146,8 @@ impl Replica {
         consumed
     }
 
-    /// The valid records below the last stable offset according to the markers alone, and that offset.
+    /// The valid records below the last stable offset according to the markers alone, and that
+    /// offset.
     pub(super) fn replayed(&self) -> (Vec<Record>, Offset) {
         let (mut valid, mut open) = (Vec::new(), HashMap::new());
         for batch in self.batches() {
